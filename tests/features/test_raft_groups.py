@@ -7,7 +7,7 @@ import random
 import pytest
 from psycopg.rows import dict_row
 
-from harness import eventually
+from harness import eventually, holdfast
 
 ROWS = 1000
 COMMITS = 200
@@ -95,7 +95,7 @@ def test_commits_in_several_ranges_come_to_need_one_command(cluster):
     eventually(lambda: shop.needs_one_command(shop.transfer, others))
     leader.start()
     eventually(lambda: {row["mode"] for row in shop.ask("SHOW RANGES")} == {"target"})
-    status, report = leader.admin("debug", "check")
+    status, report = holdfast("debug", "check", "--rpc-addr", leader.rpc_addr)
     assert status == 0, report
 
     shop.ask(SWITCH + "false")

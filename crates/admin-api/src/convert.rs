@@ -65,7 +65,7 @@ pub(crate) fn range(status: RangeStatus) -> pb::Range {
         RangeMode::Floor => pb::RangeMode::Floor,
     };
     pb::Range {
-        range_id: descriptor.id.0,
+        range_id: descriptor.range_id().0,
         start_key: descriptor.span.start.as_bytes().to_vec(),
         end_key: descriptor.span.end.as_bytes().to_vec(),
         voter_node_ids: descriptor.voters().map(|node| node.0).collect(),

@@ -76,6 +76,9 @@ pub enum Request {
     Load(Box<LoadRequest>),
     /// Gives the row locks of a transaction to its new id. Since cluster version 7.
     PassLocks(PassLocksRequest),
+    /// Gives the range that begins at a key a Raft group of its own, if it is a guest in another one. The answer is that
+    /// of a split. Since cluster version 8.
+    Leave(SplitRequest),
 }
 
 /// Options of a read.
@@ -389,7 +392,7 @@ pub struct ClearSpanRequest {
 /// Garbage collection of a span.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct GcRequest {
-    /// The keys.
+    /// The keys. The [hull](RangeDescriptor::hull) of a Raft group stands for all keys of that group.
     pub span: Span,
     /// Versions that no read at or above this can see are removed.
     pub threshold: Timestamp,
@@ -616,7 +619,7 @@ impl Request {
             Request::ResolveAll(all) => all.first().and_then(|r| r.spans.first()).map(|s| &s.start),
             Request::ClearSpan(r) => Some(&r.span.start),
             Request::Gc(r) => Some(&r.span.start),
-            Request::Split(r) => Some(&r.at),
+            Request::Split(r) | Request::Leave(r) => Some(&r.at),
             Request::ReadLease(r) => Some(&r.key),
             Request::Merge(r) => Some(r.route_key()),
             Request::UnlockNumbers(r) => r.keys.first(),

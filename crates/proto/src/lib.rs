@@ -14,9 +14,11 @@ pub mod kv;
 mod load;
 mod locks;
 mod merge;
+mod raft_group;
 pub mod records;
 pub mod replica_leases;
 mod roster;
+mod span_set;
 pub mod traits;
 pub mod wire;
 
@@ -33,10 +35,12 @@ pub use locks::{
     AnnounceRequest, Grant, LockNumbers, LockOptions, LockPurpose, PassLocksRequest, UnlockNumbersRequest,
 };
 pub use merge::{Merge, MergeRequest};
+pub use raft_group::{GroupedRange, RaftGroup};
 pub use records::*;
 pub use roster::{IdleReport, RollCall, RosterCursor, RosterEntry, RosterPage};
+pub use span_set::SpanSet;
 pub use traits::{
-    BoxFuture, ClusterView, KvSender, LocalRead, Notification, Partition, Piece, RangeAdmin, RangeEvent,
-    RangeLoad, RangeMode, RangeSender, RangeStatus, RowLockStatus, SessionSignal, SessionStatus, SpanSizes,
-    WouldWait,
+    BoxFuture, ClusterView, KvSender, LocalRead, Notification, Partition, Piece, Place, RangeAdmin,
+    RangeEvent, RangeLoad, RangeMode, RangeSender, RangeStatus, RowLockStatus, SessionSignal, SessionStatus,
+    SpanSizes, WouldWait,
 };

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::records::RangeDescriptor;
 
-/// One attempt to merge a range into its left neighbour.
+/// One attempt to merge a range into its left neighbour, or to join two Raft groups.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Merge {
     /// The range that stays, as it must be when the merge is applied.
@@ -14,6 +14,10 @@ pub struct Merge {
     pub right: RangeDescriptor,
     /// Tells two attempts for the same ranges apart.
     pub begun: Timestamp,
+    /// The ranges of `right` become guests of `left`, wherever their keys lie. Since cluster version 8. Messages do not
+    /// carry it: only one call between nodes depends on it, and that has a variant for joins.
+    #[serde(skip)]
+    pub is_join: bool,
 }
 
 impl Merge {
@@ -22,17 +26,27 @@ impl Merge {
         &self.left.span.start
     }
 
-    /// Whether the ranges are neighbours with the same voters and non-voters.
+    /// Whether both sides have the same voters and non-voters. For a merge they must be neighbours without guests.
     pub fn is_possible(&self) -> bool {
-        self.left.span.end == self.right.span.start && self.left.replicas == self.right.replicas
+        let Merge { left, right, .. } = self;
+        let fit = match self.is_join {
+            true => !left.shares_keys(right),
+            false => left.span.end == right.span.start && !left.is_grouped() && !right.is_grouped(),
+        };
+        fit && left.replicas == right.replicas
     }
 
     /// The left range after the merge.
     pub fn merged(&self) -> RangeDescriptor {
+        let Merge { left, right, .. } = self;
+        let generation = left.generation.max(right.generation) + 1;
+        if self.is_join {
+            return RangeDescriptor { generation, ..left.joined(right) };
+        }
         RangeDescriptor {
-            span: Span::new(self.left.span.start.clone(), self.right.span.end.clone()),
-            generation: self.left.generation.max(self.right.generation) + 1,
-            ..self.left.clone()
+            span: Span::new(left.span.start.clone(), right.span.end.clone()),
+            generation,
+            ..left.clone()
         }
     }
 }

@@ -1,7 +1,12 @@
 //! Durable records of ranges and transactions. For the meaning of the fields see docs/internals/transactions.md.
 
+use std::sync::Arc;
+
 use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};
+
+use crate::raft_group::RaftGroup;
+use crate::wire::descriptor::SentDescriptor;
 
 /// One node's copy of a range, as a member of its Raft group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,15 +19,18 @@ pub struct ReplicaDescriptor {
 
 /// A range: its keys and its replicas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "SentDescriptor", try_from = "SentDescriptor")]
 pub struct RangeDescriptor {
-    /// The id. It is never reused.
+    /// The id of its Raft group. It is never reused.
     pub id: RangeId,
-    /// Its keys.
+    /// Its keys. [`RangeDescriptor::spans`] has those of its Raft group.
     pub span: Span,
     /// Its replicas.
     pub replicas: Vec<ReplicaDescriptor>,
-    /// Incremented by every split, merge and change of replicas.
+    /// Incremented by every split, merge, join, leave and change of replicas.
     pub generation: u64,
+    /// All ranges of its Raft group, unless it is the only one.
+    pub raft_group: Option<Arc<RaftGroup>>,
 }
 
 impl RangeDescriptor {
@@ -41,13 +49,13 @@ impl RangeDescriptor {
         self.voters().any(|voter| voter == node)
     }
 
-    /// Whether this descriptor proves that the range of `other` was merged away (M5). A range keeps its first key as long
-    /// as it exists, and each later range with that key has a higher generation.
+    /// Whether this descriptor proves that the Raft group of `other` has ended (M5). A group keeps the first key of its
+    /// home range as long as it exists (RG1), and each later group with that key has a higher generation.
     pub fn supersedes(&self, other: &RangeDescriptor) -> bool {
         self.id != other.id
             && self.generation > other.generation
             && !other.span.is_empty()
-            && self.span.contains(other.span.start.as_bytes())
+            && self.has_key(&other.home().start)
     }
 }
 

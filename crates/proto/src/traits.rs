@@ -104,12 +104,27 @@ pub trait KvSender: Send + Sync + 'static {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Piece(pub u64);
 
+/// Where a key lies. All keys between two with the same place have that place too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Place {
+    /// Its piece.
+    pub piece: Piece,
+    /// A piece may have several intervals of keys, with other pieces between them.
+    pub interval: usize,
+}
+
 /// Tells which piece a key lies in now. Only a hint: the range itself decides.
 pub trait Partition: Send + Sync + 'static {
     /// The piece of each key, in the order of the keys. `fresh`: do not use a cache.
     fn pieces<'a>(&'a self, keys: &'a [Key], fresh: bool) -> BoxFuture<'a, Result<Vec<Piece>, KvError>>;
 
-    /// The first key after the piece of this key.
+    /// The same with the intervals.
+    fn places<'a>(&'a self, keys: &'a [Key], fresh: bool) -> BoxFuture<'a, Result<Vec<Place>, KvError>> {
+        let place = |piece| Place { piece, interval: 0 };
+        Box::pin(async move { Ok(self.pieces(keys, fresh).await?.into_iter().map(place).collect()) })
+    }
+
+    /// The first key after the range of this key.
     fn piece_end<'a>(&'a self, _key: &'a Key) -> BoxFuture<'a, Result<Key, KvError>> {
         Box::pin(std::future::ready(Ok(Key::MAX)))
     }

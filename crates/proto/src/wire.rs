@@ -5,6 +5,7 @@
 //! an equal one. There is no checksum here, since the engines and the transport have their own.
 
 mod convert;
+pub(crate) mod descriptor;
 mod intents;
 pub mod message;
 pub mod replication;

@@ -145,7 +145,13 @@ mod tests {
             fill(&mut batch);
             engine.write(&batch).unwrap();
         };
-        let descriptor = RangeDescriptor { id: range, span: Span::all(), replicas: vec![], generation: 1 };
+        let descriptor = RangeDescriptor {
+            id: range,
+            span: Span::all(),
+            replicas: vec![],
+            generation: 1,
+            raft_group: None,
+        };
         let mark = range_state_key(range, RangeState::Replication);
         write(&|batch| {
             batch.put(Space::Local, &range_state_key(range, RangeState::Descriptor), &descriptor.encode());

@@ -241,7 +241,9 @@ impl Leaseholder {
                 Box::pin(async move { commands::deferred_commit::execute(core, &request).await })
             }
             Request::Update(request) => Box::pin(async move { core.write(&request).await }),
-            Request::Prepare(request) => Box::pin(async move { core.write(&request).await }),
+            Request::Prepare(request) => {
+                Box::pin(async move { core.write(&commands::prepare::Prepare::new(core, &request)).await })
+            }
             Request::Load(request) => Box::pin(commands::load::execute(core, *request)),
             Request::Record(request) => Box::pin(commands::record::execute(core, request)),
             Request::QueryRecord(request) => Box::pin(commands::query_record::execute(core, request)),
@@ -254,6 +256,7 @@ impl Leaseholder {
             }
             Request::LockFree(request) => Box::pin(commands::lock_free::execute(core, request)),
             Request::Split(request) => Box::pin(commands::split::execute(core, request)),
+            Request::Leave(request) => Box::pin(commands::split::leave(core, request)),
             Request::ReadLease(request) => Box::pin(commands::read_lease::execute(core, request)),
             Request::Merge(request) => Box::pin(commands::merge::execute(core, request)),
             Request::Export(request) => Box::pin(commands::export::execute(core, request, None)),

@@ -93,7 +93,13 @@ impl LocalKv {
         let ends = splits.iter().cloned().chain(std::iter::once(Key::MAX));
         let slots = (1..).zip(starts.zip(ends)).map(|(id, (start, end))| {
             let span = Span::new(start, end);
-            let descriptor = RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1 };
+            let descriptor = RangeDescriptor {
+                id: RangeId(id),
+                span,
+                replicas: Vec::new(),
+                generation: 1,
+                raft_group: None,
+            };
             world.begin(descriptor, Timestamp::ZERO, None, world.decided.clone())
         });
         let slots = slots.collect();

@@ -30,7 +30,7 @@ use std::time::Duration;
 use base::map::{HashMap, HashSet};
 use base::memory::Account;
 use base::trace::{self, Kind};
-use base::{Key, RangeId, TxnId};
+use base::{Key, RangeId, Span, TxnId};
 use lock_waits::{Mailbox, Verdict};
 use parking_lot::Mutex;
 use proto::{Grant, KvError, LockStrength, LockWait, RowLockStatus, TxnRef};
@@ -418,12 +418,13 @@ impl LockTable {
         }
     }
 
-    /// The keys from `at` on now belong to another range. Returns their locks, and sends their waiters there with the
+    /// These keys now belong to another range. Returns their locks, and sends their waiters there with the
     /// error `changed`.
-    pub(crate) fn split_off(&self, at: &Key, to: RangeId, changed: &KvError) -> (Locks, Vec<PackedLocks>) {
-        self.rmw_queue.close_from(at);
+    pub(crate) fn split_off(&self, span: &Span, to: RangeId, changed: &KvError) -> (Locks, Vec<PackedLocks>) {
+        self.rmw_queue.close_in(span);
         let mut inner = self.inner.lock();
-        let gone: Vec<Key> = inner.queues.keys().filter(|key| *key >= at).cloned().collect();
+        let gone: Vec<Key> =
+            inner.queues.keys().filter(|key| span.contains(key.as_bytes())).cloned().collect();
         let mut locks = Locks::new();
         for key in gone {
             let Some(queue) = inner.queues.remove(&key) else { continue };
@@ -438,8 +439,8 @@ impl LockTable {
             }
             locks.push((key, queue.holders.iter().flat_map(Holder::each_grant).collect()));
         }
-        inner.announced.retain(|key| key < at);
-        let upper = inner.packed.values_mut().map(|packed| packed.split_off(at, &self.memory));
+        inner.announced.retain(|key| !span.contains(key.as_bytes()));
+        let upper = inner.packed.values_mut().map(|packed| packed.split_off(span, &self.memory));
         let packed: Vec<PackedLocks> = upper.filter(|packed| packed.count() > 0).collect();
         packed.iter().for_each(|packed| inner.note_elsewhere(packed.txn.id, to));
         self.count(&inner);
@@ -512,7 +513,7 @@ impl LockTable {
 
     /// The incarnation is over: all waiting requests fail.
     pub(crate) fn close(&self) {
-        self.rmw_queue.close_from(&Key::MIN);
+        self.rmw_queue.close_in(&Span::all());
         let mut inner = self.inner.lock();
         inner.closed = true;
         inner.by_txn.clear();

@@ -185,11 +185,11 @@ impl RmwQueue {
         self.rows.store(inner.rows.len(), Ordering::Release);
     }
 
-    /// The rows from `at` on have left this range, or the incarnation is over. Waiting reads go on, and find that
+    /// These rows have left this range, or the incarnation is over. Waiting reads go on, and find that
     /// out.
-    pub fn close_from(&self, at: &Key) {
+    pub fn close_in(&self, span: &base::Span) {
         let mut inner = self.inner.lock();
-        let gone: Vec<Key> = inner.rows.keys().filter(|key| *key >= at).cloned().collect();
+        let gone: Vec<Key> = inner.rows.keys().filter(|key| span.contains(key.as_bytes())).cloned().collect();
         for row in gone.iter().filter_map(|key| inner.rows.remove(key)) {
             row.queue.close();
         }
@@ -294,7 +294,7 @@ mod tests {
         let second = txn(2);
         let mut waiting = Box::pin(rmw_queue.enter(&key, &second, PATIENCE));
         assert!((&mut waiting).now_or_never().is_none());
-        rmw_queue.close_from(&key);
+        rmw_queue.close_in(&base::Span::point(key.clone()));
         waiting.now_or_never().expect("nothing to wait for");
         let inner = rmw_queue.inner.lock();
         assert!(inner.rows.is_empty() && inner.by_txn.is_empty());

@@ -184,6 +184,7 @@ impl Core {
             return None;
         }
         let (term, voters) = self.proposer.term_and_voters()?;
+        // Exports always ask the guests of a Raft group.
         let span = {
             let served_span = self.served_span.read();
             served_span.frozen.is_none().then(|| served_span.descriptor.span.clone())?

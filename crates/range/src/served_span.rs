@@ -18,9 +18,9 @@ pub(crate) struct ServedSpan {
     pub descriptor: Arc<RangeDescriptor>,
     /// M1: while the range is frozen for a merge, it serves no key.
     pub frozen: Option<Box<Merge>>,
-    /// The last evaluated split or freeze: its first key, and the command. It has no meaning once the fate of the command
-    /// is known.
-    splitting: Option<(Key, Arc<Command>)>,
+    /// The last evaluated split or freeze: the keys that it takes away, and the command. It has no meaning once the fate
+    /// of the command is known.
+    splitting: Option<(Span, Arc<Command>)>,
     /// Ranges that were split off in this incarnation, the newest last.
     neighbours: Vec<RangeDescriptor>,
 }
@@ -35,10 +35,15 @@ impl ServedSpan {
         keys: impl IntoIterator<Item = &'a Key>,
         spans: impl IntoIterator<Item = &'a Span>,
     ) -> bool {
-        let span = &self.descriptor.span;
+        let group = &self.descriptor;
         let serves = self.frozen.is_none() || planted::on(Bug::ServeWhileFrozen);
-        keys.into_iter().all(|key| serves && span.contains(key.as_bytes()))
-            && spans.into_iter().all(|part| part.is_empty() || (serves && span.contains_span(part)))
+        keys.into_iter().all(|key| serves && group.has_key(key))
+            && spans.into_iter().all(|part| part.is_empty() || (serves && group.has_span(part)))
+    }
+
+    /// The range with this key, if that is served.
+    pub(crate) fn range_at(&self, key: &Key) -> Result<RangeDescriptor, KvError> {
+        self.descriptor.range_at(key).filter(|_| self.covers([key], [])).ok_or_else(|| self.changed())
     }
 
     /// The error for requests with keys that are not served.
@@ -54,17 +59,17 @@ impl ServedSpan {
 
     /// The split in progress that moves some of these keys.
     pub(crate) fn being_split_off(&self, extent: Extent<'_>) -> Option<Arc<Command>> {
-        let (at, command) = self.splitting.as_ref()?;
+        let (going, command) = self.splitting.as_ref()?;
         let moves = match extent {
-            Extent::Keys(keys) => keys.iter().any(|key| key >= at),
-            Extent::Spans(spans) => spans.iter().any(|span| !span.is_empty() && span.end > *at),
+            Extent::Keys(keys) => keys.iter().any(|key| going.contains(key.as_bytes())),
+            Extent::Spans(spans) => spans.iter().any(|span| !span.is_empty() && span.overlaps(going)),
         };
         (moves && !command.is_settled()).then(|| command.clone())
     }
 
-    /// A split or a freeze is evaluated: keys at or above `at` are not read until its fate is known.
-    pub(crate) fn begin_split(&mut self, at: &Key, command: &Arc<Command>) {
-        self.splitting = Some((at.clone(), command.clone()));
+    /// A split or a freeze is evaluated: these keys are not read until its fate is known.
+    pub(crate) fn begin_split(&mut self, going: Span, command: &Arc<Command>) {
+        self.splitting = Some((going, command.clone()));
     }
 
     /// A split was applied.

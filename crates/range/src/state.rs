@@ -11,6 +11,8 @@ use storage::{Error, Space, WriteBatch};
 use crate::planted::{self, Bug};
 
 const VERSION: u8 = 1;
+/// The format of the mark that a range may be merged.
+pub(crate) const MERGEABLE: &[u8] = &[1];
 
 /// The stored form of a threshold.
 pub fn encode_threshold(at: Timestamp) -> [u8; 1 + Timestamp::ENCODED_LEN] {

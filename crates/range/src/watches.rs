@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use base::{Key, Span, Timestamp, TxnId};
 use parking_lot::Mutex;
-use proto::{KvError, RangeDescriptor};
+use proto::{KvError, RangeDescriptor, SpanSet};
 use storage::mvcc::ValidationConflict;
 use tokio::time::Instant;
 
@@ -95,8 +95,12 @@ impl Watches {
         }
         let (mut all, now) = (self.all.lock(), Instant::now());
         all.retain(|watch| {
-            let keys =
-                footprint.keys.iter().filter(|key| watch.spans.contains(key)).cloned().map(Span::point);
+            let keys = footprint
+                .keys
+                .iter()
+                .filter(|key| watch.spans.contains(key.as_bytes()))
+                .cloned()
+                .map(Span::point);
             let spans = footprint.spans.iter().filter(|span| !watch.spans.overlapping(span).is_empty());
             let is_needed = now < watch.expires || Arc::strong_count(watch) > 1;
             is_needed
@@ -164,12 +168,12 @@ impl Core {
             changed: Mutex::new(Some(BTreeMap::new())),
         });
         self.watches.register(watch.clone());
-        let extent = Extent::Spans(&watch.spans.0);
+        let extent = Extent::Spans(watch.spans.spans());
         let spec =
             ReadSpec { extent, read_ts: since, limit: Timestamp::MAX, owner: Some(txn), oldest_ts: since };
         let mut reader = self.reader(self.read_view(&spec).await?);
         let mut first = None;
-        for span in &watch.spans.0 {
+        for span in watch.spans.spans() {
             let mut left = Some(span.clone());
             while let Some(part) = left.take().filter(|part| !part.is_empty()) {
                 let (met, rest) = reader
@@ -204,36 +208,5 @@ impl Core {
         base::sometimes!("a long read was watched");
         watch.is_complete.store(true, Ordering::SeqCst);
         Ok(Watched::Yes(watch))
-    }
-}
-
-/// Disjoint spans in key order.
-struct SpanSet(Vec<Span>);
-
-impl SpanSet {
-    fn new(mut spans: Vec<Span>) -> SpanSet {
-        spans.retain(|span| !span.is_empty());
-        spans.sort_by(|a, b| a.start.cmp(&b.start));
-        spans.dedup_by(|next, kept| {
-            let joins = next.start <= kept.end;
-            if joins && next.end > kept.end {
-                kept.end = next.end.clone();
-            }
-            joins
-        });
-        SpanSet(spans)
-    }
-
-    fn overlapping(&self, span: &Span) -> &[Span] {
-        let from = &self.0[self.0.partition_point(|other| other.end <= span.start)..];
-        &from[..from.partition_point(|other| other.start < span.end)]
-    }
-
-    fn covers(&self, span: &Span) -> bool {
-        self.overlapping(span).first().is_some_and(|other| other.contains_span(span))
-    }
-
-    fn contains(&self, key: &Key) -> bool {
-        self.0.get(self.0.partition_point(|span| span.end <= *key)).is_some_and(|span| span.start <= *key)
     }
 }

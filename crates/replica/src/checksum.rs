@@ -13,7 +13,7 @@ use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use storage::keys::{self, Beside, RangeState, Suffix};
 use storage::{CursorOptions, Error, Snapshot};
 
-use crate::raft::range_spans;
+use crate::raft::{DataSpan, range_spans};
 
 /// A chunk ends after this many bytes, or after [`CHUNK_ENTRIES`].
 const CHUNK_BYTES: u64 = 512 << 10;
@@ -26,7 +26,7 @@ const PRIVATE: [RangeState; 4] =
 /// The position of an entry in the data of a range. The default is before the first entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Position {
-    /// An index into [`range_spans`].
+    /// See [`DataSpan::part`].
     part: u8,
     /// The key in the engine.
     key: Vec<u8>,
@@ -109,8 +109,9 @@ pub(crate) fn chunk(
     let private = PRIVATE.map(|state| keys::range_state_key(range.id, state));
     let (mut hasher, mut count) = (SipHasher13::new(), 0);
     let mut chunk = Chunk { checksum: 0, bytes: 0, next: None, entries: Vec::new() };
-    let parts = (0_u8..).zip(range_spans(range.id, &range.span));
-    'parts: for (part, (space, start, end)) in parts.skip(usize::from(from.part)) {
+    let is_passed = |span: &DataSpan| (span.part, &span.end) <= (from.part, &from.key);
+    let parts = range_spans(range.id, range.spans()).into_iter().skip_while(is_passed);
+    'parts: for DataSpan { part, space, start, end } in parts {
         // Not through the cache: the scan must not displace blocks that are in use.
         let options = CursorOptions { bypass_cache: true, ..CursorOptions::within(start.clone(), end) };
         let mut cursor = data.cursor(space, options)?;
@@ -177,7 +178,8 @@ mod tests {
 
     fn chunks(data: &MemEngine) -> Vec<Chunk> {
         let span = Span::new(Key::from(&b"b"[..]), Key::from(&b"y"[..]));
-        let range = RangeDescriptor { id: RANGE, span, replicas: Vec::new(), generation: 1 };
+        let range =
+            RangeDescriptor { id: RANGE, span, replicas: Vec::new(), generation: 1, raft_group: None };
         let (mut all, mut next) = (Vec::new(), Some(Position::default()));
         while let Some(from) = next {
             let chunk = chunk(&*data.snapshot().unwrap(), &range, &from, true).unwrap();

@@ -105,7 +105,8 @@ impl Need {
             | Request::Update(_)
             | Request::Prepare(_)
             | Request::Load(_)
-            | Request::Split(_) => Need::Much,
+            | Request::Split(_)
+            | Request::Leave(_) => Need::Much,
         }
     }
 }

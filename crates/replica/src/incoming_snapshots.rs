@@ -18,7 +18,7 @@ impl IncomingSnapshots {
     /// `None` if another snapshot has claimed some of the keys.
     pub(crate) fn claim(&self, range: &RangeDescriptor) -> Option<Claim> {
         let mut incoming_snapshots = self.0.lock();
-        if incoming_snapshots.iter().any(|other| other.span.overlaps(&range.span)) {
+        if incoming_snapshots.iter().any(|other| other.shares_keys(range)) {
             return None;
         }
         incoming_snapshots.push(range.clone());

@@ -9,9 +9,9 @@
 //! unknown range only if the keys of that range are missing here, and accepts a snapshot there only for missing keys.
 //! Otherwise a new range could overlap a replica that lags.
 
-use base::{Key, RangeId, Span};
-use proto::RangeDescriptor;
+use base::{RangeId, Span};
 use proto::wire::Durable;
+use proto::{RangeDescriptor, SpanSet};
 use storage::keys::{self, RangeState};
 use storage::{CursorOptions, Engine, Error, Space, WriteBatch};
 
@@ -30,29 +30,26 @@ pub(crate) fn note(
         batch.delete(Space::Local, &key);
         return Ok(false);
     };
-    let lost = Span::new(new.span.end.clone(), with_skipped(data, old)?.end);
+    let lost = with_skipped(data, old)?.without(&new.key_set());
     if lost.is_empty() {
         batch.delete(Space::Local, &key);
         return Ok(false);
     }
-    batch.put(Space::Local, &key, &RangeDescriptor { span: lost, ..new.clone() }.encode());
+    batch.put(Space::Local, &key, &lost.encode());
     Ok(true)
 }
 
 /// The keys of a replica, and those of the splits that it has skipped.
-pub(crate) fn with_skipped(data: &dyn Engine, range: &RangeDescriptor) -> Result<Span, Error> {
+pub(crate) fn with_skipped(data: &dyn Engine, range: &RangeDescriptor) -> Result<SpanSet, Error> {
     let skipped = data.get(Space::Local, &keys::range_state_key(range.id, RangeState::Overtaken))?;
-    let skipped = skipped.map(|bytes| RangeDescriptor::decode(&bytes)).transpose()?;
-    // A split removes keys at the right end. Merges may have brought back more than that.
-    let end = skipped.map_or(Key::MIN, |skipped| skipped.span.end).max(range.span.end.clone());
-    Ok(Span::new(range.span.start.clone(), end))
+    let skipped = skipped.map(|bytes| SpanSet::decode(&bytes)).transpose()?.unwrap_or_default();
+    Ok(skipped.spans().iter().chain(range.spans()).cloned().collect())
 }
 
 /// Records that all keys are missing, so that the node accepts any range: it is new, or was replaced in a range.
 pub(crate) fn mark_all_missing(batch: &mut WriteBatch) {
-    let no_range = RangeId(0);
-    let all = RangeDescriptor { id: no_range, span: Span::all(), replicas: Vec::new(), generation: 0 };
-    batch.put(Space::Local, &keys::range_state_key(no_range, RangeState::Overtaken), &all.encode());
+    let all = SpanSet::new(vec![Span::all()]);
+    batch.put(Space::Local, &keys::range_state_key(RangeId(0), RangeState::Overtaken), &all.encode());
 }
 
 /// Whether [`mark_all_missing`] holds. Then a span is missing unless a replica has some of its keys.
@@ -68,44 +65,29 @@ pub(crate) fn missing(
 ) -> Result<Vec<Span>, Error> {
     let (lower, upper) = keys::all_ranges_span();
     let mut cursor = data.snapshot()?.cursor(Space::Local, CursorOptions::within(lower, upper))?;
+    let taken: SpanSet = ranges.iter().flat_map(RangeDescriptor::spans).cloned().collect();
     let mut out = Vec::new();
     let mut more = cursor.seek_to_first()?;
     while more {
         let (range, state) = keys::decode_range_state_key(cursor.key())?;
         if state == RangeState::Overtaken as u8 && counts(range) {
-            let lost = RangeDescriptor::decode(cursor.value())?.span;
-            out.extend(without(lost, ranges));
+            out.extend_from_slice(SpanSet::decode(cursor.value())?.without(&taken).spans());
         }
         more = cursor.next()?;
     }
     Ok(out)
 }
 
-/// The parts of a span outside of these ranges, which are in key order.
-fn without(span: Span, ranges: &[RangeDescriptor]) -> Vec<Span> {
-    let mut out = Vec::new();
-    let mut at: Key = span.start.clone();
-    for range in ranges.iter().filter(|range| range.span.overlaps(&span)) {
-        if at < range.span.start {
-            out.push(Span::new(at.clone(), range.span.start.clone()));
-        }
-        at = at.max(range.span.end.clone());
-    }
-    if at < span.end {
-        out.push(Span::new(at, span.end));
-    }
-    out
-}
-
 #[cfg(test)]
 mod tests {
+    use base::Key;
     use storage::MemEngine;
 
     use super::*;
 
     fn range(id: u64, start: &'static str, end: &'static str) -> RangeDescriptor {
         let span = Span::new(Key::from(start.as_bytes()), Key::from(end.as_bytes()));
-        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1 }
+        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1, raft_group: None }
     }
 
     #[test]

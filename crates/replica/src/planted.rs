@@ -74,6 +74,10 @@ pub enum Bug {
     DeleteBeforeAbsorbed,
     /// Install a snapshot over the replicas of ranges that were merged into it (M6).
     SnapshotOverNeighbours,
+    /// Let a snapshot of a Raft group replace only the replicas whose home keys it has (RG3).
+    SnapshotNeedsHomeKey,
+    /// Keep the old replica of a Raft group to which a node returns as a learner (RG4).
+    LearnerKeepsOldReplica,
 }
 
 /// The planted bugs that are switched on.

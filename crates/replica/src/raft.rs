@@ -47,7 +47,7 @@ pub(crate) use log_store::LogStore;
 pub(crate) use log_writer::LogWriter;
 pub(crate) use network::NoTransport;
 pub use network::{Message, MessageKind, Reply, Transport, TransportError};
-pub(crate) use snapshot::{Staging, range_spans, recover_snapshots};
+pub(crate) use snapshot::{DataSpan, Staging, range_spans, recover_snapshots};
 pub use snapshot_rate::SNAPSHOT_RATE;
 pub(crate) use snapshot_rate::SnapshotRate;
 pub(crate) use state_machine::{Changes, Listeners, LogGrown, Replayed, Replayer, StateMachine, beginning};

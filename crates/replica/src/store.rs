@@ -201,7 +201,7 @@ struct Inner {
     has_lost_log: AtomicBool,
     /// The keys of the replicas that were deleted since the start, which may have missed splits. Not stored: an older copy
     /// of the disk must not bring them back.
-    deleted: Mutex<BTreeMap<RangeId, Span>>,
+    deleted: Mutex<BTreeMap<RangeId, proto::SpanSet>>,
     locks: RangeLocks,
     /// Set before the replicas are closed for good.
     stopping: AtomicBool,
@@ -468,6 +468,8 @@ impl Store {
     async fn add(&self, descriptor: RangeDescriptor) -> Result<(), OpenError> {
         let id = descriptor.id;
         let span = descriptor.span.clone();
+        // Before it applies an entry, which may bring further ones.
+        self.0.index.write().set_guests(id, [&descriptor]);
         let opened = Replica::open(self.0.shared.clone(), self.0.writer.clone(), descriptor).await;
         if opened.is_err() && self.0.quarantined.read().contains_key(&id) {
             // Its log has a merge that cannot be applied here.
@@ -651,7 +653,7 @@ impl Store {
             let bytes = self.0.shared.engines.data.approximate_size(Space::Mvcc, &start, &end);
             let bytes = bytes.map_err(|e| e.into_kv(descriptor.id))?;
             out.push(RangeStatus {
-                descriptor,
+                descriptor: descriptor.excerpt(),
                 leaseholder,
                 mode,
                 bytes,
@@ -690,10 +692,13 @@ impl Store {
     /// # Errors
     /// If an engine cannot be read.
     pub fn led(&self) -> Result<Vec<Span>, KvError> {
-        Ok(self.led_ranges()?.into_iter().map(|range| range.span).collect())
+        let mut spans: Vec<Span> =
+            self.led_ranges()?.iter().flat_map(RangeDescriptor::spans).cloned().collect();
+        spans.sort();
+        Ok(spans)
     }
 
-    /// The ranges that this node leads, in key order. This node manages their replicas.
+    /// The home ranges of the Raft groups that this node leads, in key order. This node manages their replicas.
     ///
     /// # Errors
     /// If an engine cannot be read.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use base::env::{Blocking, Env, Lag, PhysicalClock};
 use base::metrics::Registry;
+use base::version::{ClusterVersion, Version};
 use base::{Key, NodeId, RangeId, Span, Timestamp};
 use bytes::Bytes;
 use hybrid_clock::Clock;
@@ -139,7 +140,7 @@ fn whole(engine: &MemEngine) -> MemEngine {
 /// A range with the whole keyspace and these voters.
 pub(crate) fn descriptor(voters: &[u64]) -> RangeDescriptor {
     let replicas = voters.iter().map(|n| ReplicaDescriptor { node: NodeId(*n), voter: true }).collect();
-    RangeDescriptor { id: R1, span: Span::all(), replicas, generation: 1 }
+    RangeDescriptor { id: R1, span: Span::all(), replicas, generation: 1, raft_group: None }
 }
 
 /// Range `i` of `all` ranges that divide the keyspace.
@@ -166,6 +167,7 @@ pub(crate) struct Setup {
     pub(crate) real: bool,
     /// Engines between the store and the disks.
     pub(crate) engines: Option<Engines>,
+    pub(crate) version: ClusterVersion,
 }
 
 impl Default for Setup {
@@ -180,6 +182,7 @@ impl Default for Setup {
             transport: None,
             real: false,
             engines: None,
+            version: ClusterVersion::new(Version::OLDEST),
         }
     }
 }
@@ -206,7 +209,8 @@ impl Setup {
             let ranges = (0..self.ranges).map(|i| part(&self.voters, i, self.ranges)).collect();
             bootstrap(&env, &engines, ranges, WriteBatch::new()).await.unwrap();
         }
-        let settings = range::Settings { read_lease: READ_LEASE, ..range::Settings::default() };
+        let version = self.version.clone();
+        let settings = range::Settings { read_lease: READ_LEASE, version, ..range::Settings::default() };
         let evaluators: Arc<dyn Evaluators> = match self.real {
             true => Arc::new(Ranges::new(clock.clone(), settings)),
             false => Arc::new(Counters),

@@ -17,6 +17,7 @@ mod missed_split;
 mod node_heartbeats;
 mod quarantine;
 mod quiet_scans;
+mod raft_groups;
 mod removal;
 mod slow_syncs;
 mod split;

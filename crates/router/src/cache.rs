@@ -27,6 +27,40 @@ struct Inner {
     leaseholders: HashMap<RangeId, NodeId>,
 }
 
+impl Inner {
+    fn insert(&mut self, range: RangeDescriptor) -> bool {
+        if range.span.is_empty() {
+            return false;
+        }
+        let overlapping: Vec<(Key, u64)> = self
+            .by_end
+            .range((std::ops::Bound::Excluded(range.span.start.clone()), std::ops::Bound::Unbounded))
+            .take_while(|(_, other)| other.span.start < range.span.end)
+            .map(|(end, other)| (end.clone(), other.generation))
+            .collect();
+        if overlapping.iter().any(|(_, generation)| *generation > range.generation) {
+            return false;
+        }
+        for (end, _) in overlapping {
+            if let Some(old) = self.by_end.remove(&end).filter(|old| old.generation < range.generation) {
+                self.remove_group(&old);
+            }
+        }
+        self.by_end.insert(range.span.end.clone(), range);
+        true
+    }
+
+    /// Removes the other ranges of an outdated Raft group. No newer descriptor overlaps those that have left it.
+    fn remove_group(&mut self, old: &RangeDescriptor) {
+        for range in old.raft_group.iter().flat_map(|group| group.ranges()) {
+            let is_old = |known: &RangeDescriptor| (known.id, known.generation) == (old.id, old.generation);
+            if self.by_end.get(&range.span.end).is_some_and(is_old) {
+                self.by_end.remove(&range.span.end);
+            }
+        }
+    }
+}
+
 impl DescriptorCache {
     /// The range at a position, if it is known.
     pub fn get(&self, seek: &Seek) -> Option<RangeDescriptor> {
@@ -50,26 +84,14 @@ impl DescriptorCache {
         self.inner.read().by_end.range(..=key.clone()).next_back().map(|(_, range)| range.clone())
     }
 
-    /// Adds a descriptor, unless a newer one is known for some of its keys. Returns whether it was added.
+    /// Adds a descriptor, unless a newer one is known for some of its keys. Returns whether it was added. The same is done
+    /// for the other ranges of its Raft group.
     pub fn insert(&self, range: RangeDescriptor) -> bool {
-        if range.span.is_empty() {
-            return false;
-        }
         let mut inner = self.inner.write();
-        let overlapping: Vec<(Key, u64)> = inner
-            .by_end
-            .range((std::ops::Bound::Excluded(range.span.start.clone()), std::ops::Bound::Unbounded))
-            .take_while(|(_, other)| other.span.start < range.span.end)
-            .map(|(end, other)| (end.clone(), other.generation))
-            .collect();
-        if overlapping.iter().any(|(_, generation)| *generation > range.generation) {
-            return false;
+        for other in range.each_range().filter(|other| other.span != range.span) {
+            inner.insert(other);
         }
-        for (end, _) in overlapping {
-            inner.by_end.remove(&end);
-        }
-        inner.by_end.insert(range.span.end.clone(), range);
-        true
+        inner.insert(range)
     }
 
     /// Removes this descriptor, if it is still the known one.
@@ -77,6 +99,7 @@ impl DescriptorCache {
         let mut inner = self.inner.write();
         if inner.by_end.get(&range.span.end).is_some_and(|known| known == range) {
             inner.by_end.remove(&range.span.end);
+            inner.remove_group(range);
         }
         inner.leaseholders.remove(&range.id);
     }
@@ -118,5 +141,32 @@ impl DescriptorCache {
     /// All known descriptors, in key order.
     pub fn all(&self) -> Vec<RangeDescriptor> {
         self.inner.read().by_end.values().cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::Span;
+
+    use super::*;
+
+    #[test]
+    fn a_range_that_has_left_its_raft_group_is_forgotten() {
+        let key = |n: u8| Key::from(vec![n]);
+        let range = |n: u8, generation| RangeDescriptor {
+            id: RangeId(n.into()),
+            span: Span::new(key(n), key(n + 1)),
+            replicas: Vec::new(),
+            generation,
+            raft_group: None,
+        };
+        let cache = DescriptorCache::default();
+        let groups = || [1, 3, 5].map(|n| cache.get(&Seek::At(key(n))).map(|range| range.id.0));
+        cache.insert(range(1, 1).joined(&range(3, 1)).joined(&range(5, 1)));
+        assert_eq!(groups(), [Some(1); 3]);
+        cache.insert(range(1, 2).joined(&range(5, 2)));
+        assert_eq!(groups(), [Some(1), None, Some(1)]);
+        cache.remove(&range(1, 2).joined(&range(5, 2)));
+        assert_eq!(groups(), [None; 3]);
     }
 }

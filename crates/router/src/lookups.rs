@@ -88,7 +88,8 @@ fn learn(
     cache: &DescriptorCache,
     found: Vec<RangeDescriptor>,
 ) -> Result<RangeDescriptor, KvError> {
-    let sought = found.iter().filter(|range| seek.finds(range)).max_by_key(|range| range.generation).cloned();
+    let sought =
+        found.iter().filter_map(|range| seek.in_group_of(range)).max_by_key(|range| range.generation);
     for range in found {
         cache.insert(range);
     }
@@ -122,7 +123,13 @@ mod tests {
                 let first = seek.key().as_bytes()[0];
                 let span = Span::prefix(Key::from(vec![first]));
                 let replicas = vec![ReplicaDescriptor { node: NodeId(first.into()), voter: true }];
-                Ok(vec![RangeDescriptor { id: RangeId(first.into()), span, replicas, generation: 1 }])
+                Ok(vec![RangeDescriptor {
+                    id: RangeId(first.into()),
+                    span,
+                    replicas,
+                    generation: 1,
+                    raft_group: None,
+                }])
             })
         }
     }

@@ -22,7 +22,7 @@ use futures::StreamExt as _;
 use futures::stream;
 use proto::{
     BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, ForwardOutcome, GcRequest,
-    GetRequest, KvError, KvSender, LocalRead, LockRequest, Partition, PassLocksRequest, Piece,
+    GetRequest, KvError, KvSender, LocalRead, LockRequest, Partition, PassLocksRequest, Piece, Place,
     RangeDescriptor, RangeSender, ReadOptions, Request, ResolveRequest, Response, ScanRequest, ScanResponse,
     ScanRows, UnlockNumbersRequest, UnlockRequest, ValidateRequest, WouldWait,
 };
@@ -99,29 +99,29 @@ impl Router {
                     let guards = proto::Guard::within(guards.as_deref(), &spans);
                     Request::Validate(ValidateRequest { txn: txn.clone(), spans, read_ts, commit_ts, guards })
                 };
-                self.by_span(spans, make).await.map(|_| Response::Done)
+                self.by_span(spans, Per::Group, make).await.map(|_| Response::Done)
             }
             // These act on each key separately and are idempotent, so they can be split.
             Request::Resolve(ResolveRequest { txn, spans, decision, number }) => {
                 let make = |spans| Request::Resolve(ResolveRequest { txn, spans, decision, number });
-                self.by_span(spans, make).await.map(Response::Resolved)
+                self.by_span(spans, Per::Group, make).await.map(Response::Resolved)
             }
             Request::ClearSpan(ClearSpanRequest { span, read_below }) => {
                 let make = |spans: Vec<Span>| {
                     Request::ClearSpan(ClearSpanRequest { span: hull(&spans), read_below })
                 };
-                self.by_span(vec![span], make).await.map(|_| Response::Done)
+                self.by_span(vec![span], Per::Range, make).await.map(|_| Response::Done)
             }
             Request::Gc(GcRequest { span, threshold }) => {
                 let make = |spans: Vec<Span>| Request::Gc(GcRequest { span: hull(&spans), threshold });
-                self.by_span(vec![span], make).await.map(Response::Collected)
+                self.by_span(vec![span], Per::Range, make).await.map(Response::Collected)
             }
             Request::Lock(LockRequest { txn, keys, lock }) => {
                 let make =
                     |keys: &[Key]| Request::Lock(LockRequest { txn: txn.clone(), keys: keys.to_vec(), lock });
                 // In key order, one range after the other, so that two transactions do not lock the same keys in
                 // opposite order.
-                self.scatter(keys, 1, make, |_, _| Ok(())).await.map(|()| Response::Done)
+                self.scatter(keys, Per::RangeInTurn, make, |_, _| Ok(())).await.map(|()| Response::Done)
             }
             Request::Unlock(UnlockRequest { txn, keys, committed }) => {
                 let make =
@@ -131,24 +131,24 @@ impl Router {
                     wanted |= matches!(answer, Response::Unlocked { wanted: true });
                     Ok(())
                 };
-                self.scatter(keys, self.0.settings.parallel_max, make, take).await?;
+                self.scatter(keys, Per::Group, make, take).await?;
                 Ok(Response::Unlocked { wanted })
             }
             Request::UnlockNumbers(UnlockNumbersRequest { txn, keys, numbers }) => {
                 let make = |keys: &[Key]| {
                     Request::UnlockNumbers(UnlockNumbersRequest { txn, keys: keys.to_vec(), numbers })
                 };
-                self.scatter(keys, self.0.settings.parallel_max, make, |_, _| Ok(())).await?;
+                self.scatter(keys, Per::Group, make, |_, _| Ok(())).await?;
                 Ok(Response::Done)
             }
             Request::PassLocks(PassLocksRequest { from, to, keys }) => {
                 let make = |keys: &[Key]| {
                     Request::PassLocks(PassLocksRequest { from, to: to.clone(), keys: keys.to_vec() })
                 };
-                self.scatter(keys, self.0.settings.parallel_max, make, |_, _| Ok(())).await?;
+                self.scatter(keys, Per::Group, make, |_, _| Ok(())).await?;
                 Ok(Response::Done)
             }
-            split @ Request::Split(_) => {
+            split @ (Request::Split(_) | Request::Leave(_)) => {
                 let answer = self.whole(split).await;
                 if let Ok(Response::Split(ranges)) = &answer {
                     for range in ranges {
@@ -220,20 +220,23 @@ impl Router {
 
     // -- what is cut ---------------------------------------------------------------------------------------
 
-    /// Splits `items` by range, and sends what `make` returns for each part, to at most `parallel_max` ranges at
-    /// once, in key order. Items that a range does not have any more are split again. `take` gets the answers as they
+    /// Divides `items`, and sends what `make` returns for each part, in key order. Items that a range does not have any more are split again. `take` gets the answers as they
     /// arrive.
     async fn scatter<T: Cut>(
         &self,
         items: Vec<T>,
-        parallel_max: usize,
+        per: Per,
         make: impl Fn(&[T]) -> Request + Send + Sync,
         mut take: impl FnMut(Response, Vec<T>) -> Result<(), KvError> + Send,
     ) -> Result<(), KvError> {
         let mut todo = items;
         let mut cuts = 0;
+        let parallel_max = if per == Per::RangeInTurn { 1 } else { self.0.settings.parallel_max };
         while !todo.is_empty() {
-            let parts = T::cut(self, std::mem::take(&mut todo), cuts > 0).await?;
+            let mut parts = T::cut(self, std::mem::take(&mut todo), cuts > 0).await?;
+            if per == Per::Group {
+                join_by_group(&mut parts);
+            }
             let mut answers = stream::iter(parts.into_iter().map(|(range, items)| {
                 let part = make(&items);
                 async move { (self.to_leaseholder(&range, &part).await, range, items) }
@@ -263,8 +266,7 @@ impl Router {
             (lock.purpose.is_claim() || lock.purpose == proto::LockPurpose::Reference)
                 && lock.wait == proto::LockWait::NoWait
         };
-        let parallel_max =
-            if read.lock.is_some_and(|lock| !is_try(lock)) { 1 } else { self.0.settings.parallel_max };
+        let per = if read.lock.is_some_and(|lock| !is_try(lock)) { Per::RangeInTurn } else { Per::Group };
         let make = |items: &[(usize, Key)]| {
             let keys = items.iter().map(|(_, key)| key.clone()).collect();
             Request::Get(GetRequest { keys, read: read.clone() })
@@ -285,7 +287,7 @@ impl Router {
             _ => Err(unexpected_answer("get")),
         };
         let items = request.keys.into_iter().enumerate().collect();
-        self.scatter(items, parallel_max, make, take).await?;
+        self.scatter(items, per, make, take).await?;
         Ok(Response::Get(values))
     }
 
@@ -293,6 +295,7 @@ impl Router {
     async fn by_span(
         &self,
         mut spans: Vec<Span>,
+        per: Per,
         make: impl Fn(Vec<Span>) -> Request + Send + Sync,
     ) -> Result<u64, KvError> {
         let mut total = 0;
@@ -304,7 +307,7 @@ impl Router {
         };
         spans.retain(|span| !span.is_empty());
         let make = |spans: &[Span]| make(spans.to_vec());
-        self.scatter(spans, self.0.settings.parallel_max, make, take).await?;
+        self.scatter(spans, per, make, take).await?;
         Ok(total)
     }
 
@@ -337,7 +340,7 @@ impl Router {
                 let end = left.end.clone().min(range.span.end.clone());
                 let part = Span::new(left.start, end.clone());
                 left = Span::new(end, left.end);
-                match parts.iter_mut().find(|(known, _)| known.id == range.id) {
+                match parts.iter_mut().find(|(known, _)| known.id == range.id && known.span == range.span) {
                     Some((_, spans)) => spans.push(part),
                     None => parts.push((range, vec![part])),
                 }
@@ -510,7 +513,7 @@ impl Router {
                 let waited = search.spent();
                 let seek = Seek::At(range.span.start.clone());
                 match Box::pin(self.find(&seek, true)).await {
-                    Ok(found) if found.supersedes(range) => {
+                    Ok(found) if found.id != range.id && found.generation > range.generation => {
                         return Err(KvError::RangeChanged { newer: vec![found] });
                     }
                     Ok(found) if found.id == range.id => newer = Some(found),
@@ -646,6 +649,31 @@ impl Router {
     }
 }
 
+/// What gets one request.
+#[derive(Clone, Copy, PartialEq)]
+enum Per {
+    /// Each Raft group, several at once.
+    Group,
+    /// Each range, several at once.
+    Range,
+    /// Each range, one after the other.
+    RangeInTurn,
+}
+
+/// Makes one part of those for each Raft group.
+fn join_by_group<T>(parts: &mut Vec<(RangeDescriptor, Vec<T>)>) {
+    if parts.iter().any(|(range, _)| range.is_grouped()) {
+        parts.sort_by_key(|(range, _)| (range.id, range.generation));
+        parts.dedup_by(|(range, items), (first, all)| {
+            let is_same = (range.id, range.generation) == (first.id, first.generation);
+            if is_same {
+                all.append(items);
+            }
+            is_same
+        });
+    }
+}
+
 /// Items that can be grouped by range.
 trait Cut: Clone + Send + Sync {
     /// The parts, by range. `fresh`: do not use the cache.
@@ -746,22 +774,39 @@ impl KvSender for Router {
     }
 }
 
+impl Router {
+    /// What `of` makes of each key and its Raft group.
+    async fn locate<T>(
+        &self,
+        keys: &[Key],
+        fresh: bool,
+        of: fn(&Key, &RangeDescriptor) -> T,
+    ) -> Result<Vec<T>, KvError> {
+        let mut out = Vec::with_capacity(keys.len());
+        let mut last: Option<RangeDescriptor> = None;
+        // Keys mostly come in order, so one lookup for each range is enough.
+        for key in keys {
+            let range = match last.take() {
+                Some(range) if range.span.contains(key.as_bytes()) => range,
+                _ => self.find(&Seek::At(key.clone()), fresh).await?,
+            };
+            out.push(of(key, &range));
+            last = Some(range);
+        }
+        Ok(out)
+    }
+}
+
 impl Partition for Router {
     fn pieces<'a>(&'a self, keys: &'a [Key], fresh: bool) -> BoxFuture<'a, Result<Vec<Piece>, KvError>> {
-        Box::pin(async move {
-            let mut out = Vec::with_capacity(keys.len());
-            let mut last: Option<RangeDescriptor> = None;
-            // Keys mostly come in order, so one lookup for each range is enough.
-            for key in keys {
-                let range = match last.take() {
-                    Some(range) if range.span.contains(key.as_bytes()) => range,
-                    _ => self.find(&Seek::At(key.clone()), fresh).await?,
-                };
-                out.push(Piece(range.id.0));
-                last = Some(range);
-            }
-            Ok(out)
-        })
+        Box::pin(self.locate(keys, fresh, |_, range| Piece(range.id.0)))
+    }
+
+    fn places<'a>(&'a self, keys: &'a [Key], fresh: bool) -> BoxFuture<'a, Result<Vec<Place>, KvError>> {
+        Box::pin(self.locate(keys, fresh, |key, range| Place {
+            piece: Piece(range.id.0),
+            interval: range.position(key).unwrap_or_default(),
+        }))
     }
 
     fn piece_end<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<Key, KvError>> {
@@ -788,21 +833,20 @@ fn hull(parts: &[Span]) -> Span {
     Span::new(start, end)
 }
 
-/// Whether all keys of a command lie in a range, according to its descriptor.
+/// Whether all keys of a command lie in the Raft group of a range, according to its descriptor.
 fn lies_within(request: &Request, range: &RangeDescriptor) -> bool {
     if let Request::ResolveAll(all) = request {
-        return all.iter().flat_map(|r| &r.spans).all(|span| range.span.contains_span(span));
+        return all.iter().flat_map(|r| &r.spans).all(|span| range.has_span(span));
     }
     let (writes, reads) = match request {
         Request::Commit(r) => (r.writes.as_slice(), r.reads.spans.as_slice()),
         Request::DeferredCommit(r) => (r.commit.writes.as_slice(), r.commit.reads.spans.as_slice()),
         Request::Prepare(r) => (r.writes.as_slice(), r.reads.spans.as_slice()),
         Request::Update(r) => (&[][..], r.reads.spans.as_slice()),
-        Request::Load(r) => return range.span.contains_span(&r.block.span),
+        Request::Load(r) => return range.has_span(&r.block.span),
         _ => (&[][..], &[][..]),
     };
-    writes.iter().all(|write| range.span.contains(write.key.as_bytes()))
-        && reads.iter().all(|span| range.span.contains_span(span))
+    writes.iter().all(|write| range.has_key(&write.key)) && reads.iter().all(|span| range.has_span(span))
 }
 
 /// Whether a scan stopped inside a range. If no limit of the request is reached, the range has limited its answer.

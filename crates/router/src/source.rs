@@ -27,6 +27,14 @@ impl Seek {
             Seek::Before(key) => range.span.start < *key && *key <= range.span.end,
         }
     }
+
+    /// The range at the position, if it is in the Raft group of this one.
+    pub fn in_group_of(&self, range: &RangeDescriptor) -> Option<RangeDescriptor> {
+        match self {
+            Seek::At(key) => range.range_at(key),
+            Seek::Before(key) => range.range_before(key),
+        }
+    }
 }
 
 /// Gives descriptors: those of the replicas in a cluster, or those of a list.

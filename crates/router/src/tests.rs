@@ -45,6 +45,7 @@ fn ranges(cuts: &[u8], generation: u64, first_id: u64, nodes: &[u64]) -> Vec<Ran
             span: Span::new(start, end),
             replicas: nodes.iter().map(|n| ReplicaDescriptor { node: NodeId(*n), voter: true }).collect(),
             generation,
+            raft_group: None,
         })
         .collect()
 }
@@ -368,8 +369,7 @@ proptest! {
         let mut learnt: Vec<RangeDescriptor> = Vec::new();
         for (i, (a, b, generation)) in inserts.into_iter().enumerate() {
             let range = RangeDescriptor {
-                id: RangeId(i as u64), span: Span::new(key(a), key(b)), replicas: vec![], generation,
-            };
+                id: RangeId(i as u64), span: Span::new(key(a), key(b)), replicas: vec![], generation, raft_group: None };
             if cache.insert(range.clone()) {
                 learnt.retain(|other| !other.span.overlaps(&range.span));
                 learnt.push(range);

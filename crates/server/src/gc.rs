@@ -122,7 +122,8 @@ impl Collector {
         let zones = self.zones.read().await.map_err(|error| format!("the zones cannot be read: {error}"))?;
         let mut candidates = Vec::new();
         for range in ranges {
-            let ttl = zones.gc_ttl(&range.descriptor.span).max(self.pace.retention);
+            let ttls = range.descriptor.spans().iter().map(|span| zones.gc_ttl(span));
+            let ttl = ttls.fold(self.pace.retention, Duration::max);
             let turn = self.turns.get(&range.descriptor.id);
             let has_rested = turn.is_some_and(|turn| turn.elapsed() >= self.pace.pause(ttl));
             if has_rested && self.reason(&range, now.sub(ttl)).is_some() {
@@ -144,7 +145,7 @@ impl Collector {
                 due.push((
                     reason,
                     range.descriptor.id,
-                    GcRequest { span: range.descriptor.span.clone(), threshold },
+                    GcRequest { span: range.descriptor.hull(), threshold },
                 ));
             }
         }

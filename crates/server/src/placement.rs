@@ -9,7 +9,7 @@
 //!                         settle       moves ranges to their regions at once, for a statement that waits
 //!                         residency    refuses a replica outside of a restricted home
 //!                         frozen       ends merges that were interrupted
-//!   the planner           balancer     survey ──► cost ──► groups, trials ──► plan ──► queue ──► the leaseholders
+//!   the planner           balancer     survey ──► cost ──► groups, raft_groups, trials ──► plan ──► queue ──► the leaseholders
 //! ```
 //! The planner is the leaseholder of the first range. So there is one at a time, and another node takes over when it
 //! fails. Each leaseholder keeps the number of its replicas itself, without a planner (`cluster::replication`).
@@ -26,6 +26,7 @@ pub mod mover;
 pub mod overview;
 pub mod plan;
 pub mod queue;
+pub mod raft_groups;
 pub mod range_log;
 pub mod reporter;
 pub mod residency;

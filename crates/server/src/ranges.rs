@@ -97,10 +97,23 @@ impl Ranges {
             let request = Request::Split(SplitRequest { at: at.clone(), child });
             let answer = self.coordinator.sender().send(request).await?;
             // An attempt that has failed may have created it.
-            let is_ours = |range: &proto::RangeDescriptor| children.lock().contains(&range.id);
+            let is_ours = |range: &proto::RangeDescriptor| children.lock().contains(&range.range_id());
             let is_new = matches!(answer, Response::Split(ranges) if ranges.iter().any(is_ours));
             // A new range is not mergeable. One that was there already stays as it is, unless it must not be merged.
             if is_new == mergeable { self.allow_merge(&at, mergeable).await } else { Ok(()) }
+        })
+        .await
+    }
+
+    /// Gives the range that begins at this key a Raft group of its own, if it is a guest in another one.
+    ///
+    /// # Errors
+    /// If the range is unavailable for long.
+    pub async fn leave(&self, at: &Key) -> Result<(), KvError> {
+        patiently(|| async {
+            // RG5: each attempt has its own id.
+            let request = Request::Leave(SplitRequest { at: at.clone(), child: self.next_id().await? });
+            self.coordinator.sender().send(request).await.map(drop)
         })
         .await
     }

@@ -313,6 +313,12 @@ pub fn merge_outcome_key(anchor: &[u8], right: RangeId, begun: Timestamp) -> Vec
     out
 }
 
+/// In place of [`RangeState::Mergeable`] for a guest of a Raft group, by its first key. It lies among the outcomes of
+/// merges, where no attempt has the range 0. Since cluster version 8.
+pub fn mergeable_guest_key(start: &[u8]) -> Vec<u8> {
+    merge_outcome_key(start, RangeId(0), Timestamp::ZERO)
+}
+
 /// The key of the mark that says that a key has an intent.
 pub fn intent_mark_key(key: &[u8]) -> Vec<u8> {
     user_key(&[INTENT_MARK], key, 0)

@@ -159,12 +159,14 @@ fn show(plan: &Plan, lost: &[NodeId]) {
     say("All surviving nodes restart, and their sessions end.");
 }
 
-fn show_kept(KeptRange { node, replica, span, others }: &KeptRange) {
+fn show_kept(KeptRange { node, replica, range, others }: &KeptRange) {
     let log = |replica: &Survivor| {
         let state = if replica.quarantined { ", in quarantine: it may be damaged" } else { "" };
         format!("log up to entry {} of term {}{state}", replica.last.index, replica.last.term)
     };
-    say(format_args!("range {} from {} to {}", replica.applied.id.0, span.start, span.end));
+    for range in range.each_range() {
+        say(format_args!("range {} from {} to {}", range.range_id().0, range.span.start, range.span.end));
+    }
     let why = match others.iter().any(|(_, other)| other.last > replica.last) {
         _ if others.is_empty() => "the only survivor",
         true => "the newest survivor that is not in quarantine",

@@ -3,7 +3,9 @@
 use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
 
 use super::{Durable, pb};
+use crate::raft_group::{GroupedRange, RaftGroup};
 use crate::records::{Evidence, Intent, RangeDescriptor, ReplicaDescriptor, Staged, TxnRecord, TxnRef};
+use crate::span_set::SpanSet;
 
 type Result<T> = std::result::Result<T, &'static str>;
 
@@ -50,13 +52,19 @@ impl Durable for RangeDescriptor {
                 .map(|replica| pb::ReplicaDescriptor { node: replica.node.0, voter: replica.voter })
                 .collect(),
             generation: self.generation,
+            ranges: (self.raft_group.iter().flat_map(|group| group.ranges()))
+                .map(|range| pb::GroupedRange { id: range.id.0, span: Some(span_to(&range.span)) })
+                .collect(),
         }
     }
 
     fn from_message(message: pb::RangeDescriptor) -> Result<RangeDescriptor> {
+        let span = span_from(message.span.ok_or("its span is missing")?);
+        let ranges = Some(ranges_from(message.ranges)?).filter(|ranges| !ranges.is_empty());
         Ok(RangeDescriptor {
             id: RangeId(message.id),
-            span: span_from(message.span.ok_or("its span is missing")?),
+            raft_group: ranges.map(|ranges| RaftGroup::decoded(ranges, &span)).transpose()?,
+            span,
             replicas: message
                 .replicas
                 .into_iter()
@@ -64,6 +72,35 @@ impl Durable for RangeDescriptor {
                 .collect(),
             generation: message.generation,
         })
+    }
+}
+
+fn ranges_from(ranges: Vec<pb::GroupedRange>) -> Result<Vec<GroupedRange>> {
+    let range = |range: pb::GroupedRange| {
+        Ok(GroupedRange { id: RangeId(range.id), span: span_from(range.span.ok_or("a span is missing")?) })
+    };
+    ranges.into_iter().map(range).collect()
+}
+
+/// Stored as a descriptor whose span reaches from the first key to the last. Releases up to 0.4.0 read only that.
+impl Durable for SpanSet {
+    const NAME: &'static str = "set of keys";
+    type Message = pb::RangeDescriptor;
+
+    fn to_message(&self) -> pb::RangeDescriptor {
+        let spans = self.spans();
+        let hull = spans
+            .first()
+            .zip(spans.last())
+            .map(|(first, last)| Span::new(first.start.clone(), last.end.clone()));
+        let listed = spans.iter().filter(|_| spans.len() > 1);
+        let ranges = listed.map(|span| pb::GroupedRange { id: 0, span: Some(span_to(span)) }).collect();
+        pb::RangeDescriptor { span: hull.as_ref().map(span_to), ranges, ..pb::RangeDescriptor::default() }
+    }
+
+    fn from_message(message: pb::RangeDescriptor) -> Result<SpanSet> {
+        let hull = message.span.filter(|_| message.ranges.is_empty()).map(span_from);
+        Ok(ranges_from(message.ranges)?.into_iter().map(|range| range.span).chain(hull).collect())
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use base::{Key, NodeId, Timestamp};
+use base::{Key, NodeId, RangeId, Timestamp};
 use bytes::Bytes;
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -85,10 +85,18 @@ impl Command {
 /// A split: the descriptors of both ranges after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Split {
-    /// The existing range, which keeps the keys below the split key.
+    /// The existing range, which keeps the keys below the split key, and the other ranges of its Raft group.
     pub left: RangeDescriptor,
     /// The new range, which starts at the split key.
     pub right: RangeDescriptor,
+}
+
+impl Split {
+    /// Whether it divides the Raft group with this id.
+    pub fn fits(&self, range: RangeId) -> bool {
+        let Split { left, right } = self;
+        left.id == range && right.id != range && !right.is_grouped() && !left.overlaps(&right.span)
+    }
 }
 
 /// Commands of one leader that share one log entry, in order.
@@ -371,13 +379,18 @@ impl Durable for Merge {
 
     fn to_message(&self) -> pb::Merge {
         let (left, right) = (self.left.encode().into(), self.right.encode().into());
-        pb::Merge { left, right, wall: self.begun.wall, logical: self.begun.logical }
+        pb::Merge { left, right, wall: self.begun.wall, logical: self.begun.logical, is_join: self.is_join }
     }
 
     fn from_message(m: pb::Merge) -> Result<Merge, &'static str> {
         let side =
             |bytes: Bytes| RangeDescriptor::decode(&bytes).map_err(|_| "a side of a merge is malformed");
-        Ok(Merge { left: side(m.left)?, right: side(m.right)?, begun: Timestamp::new(m.wall, m.logical) })
+        Ok(Merge {
+            left: side(m.left)?,
+            right: side(m.right)?,
+            begun: Timestamp::new(m.wall, m.logical),
+            is_join: m.is_join,
+        })
     }
 }
 
@@ -416,6 +429,7 @@ mod tests {
             span: Span::new(Key::from(start), Key::from(end)),
             replicas: vec![ReplicaDescriptor { node: NodeId(1), voter: false }],
             generation: 3,
+            raft_group: None,
         };
         Box::new(Split { left: side(1, b"a", b"m"), right: side(2, b"m", b"z") })
     }
@@ -433,7 +447,7 @@ mod tests {
             load: None,
         };
         let Split { left, right } = *split();
-        let merge = Some(Box::new(Merge { left, right, begun: Timestamp::new(5, 6) }));
+        let merge = Some(Box::new(Merge { left, right, begun: Timestamp::new(5, 6), is_join: false }));
         let commands = vec![
             command(1, 0, b"\x01"),
             Command { split: Some(split()), ..command(4, 1, b"abc") },

@@ -106,6 +106,7 @@ fn records_are_decoded_as_they_were() {
     check(&intent(Some(b"value")));
     records().iter().for_each(check);
     check(&RangeDescriptor {
+        raft_group: None,
         id: RangeId(7),
         span: span(),
         replicas: vec![
@@ -138,6 +139,7 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
             ReplicaDescriptor { node: NodeId(200), voter: false },
         ],
         generation: 300,
+        raft_group: None,
     };
     let txn = TxnRef {
         id: TxnId(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10),
@@ -206,7 +208,8 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
         "aborted record",
     ];
     samples.extend(names.into_iter().zip(records().iter().map(Durable::encode)));
-    let merge = Box::new(Merge { left: side(1, b"a", b"m"), right: side(2, b"m", b"z"), begun: ts });
+    let merge =
+        Box::new(Merge { left: side(1, b"a", b"m"), right: side(2, b"m", b"z"), begun: ts, is_join: false });
     samples.push(("merge", merge.encode()));
     samples.push(("merge entry", proposal(vec![Command { merge: Some(merge), ..command(1, None) }], None)));
     samples

@@ -53,10 +53,7 @@ pub(crate) async fn execute(
 /// # Errors
 /// If its first key does not.
 pub(crate) fn within(request: ExportRequest, served_span: &ServedSpan) -> Result<ExportRequest, KvError> {
-    if !served_span.covers([&request.from.key], []) {
-        return Err(served_span.changed());
-    }
-    let end = request.end.clone().min(served_span.descriptor.span.end.clone());
+    let end = request.end.clone().min(served_span.range_at(&request.from.key)?.span.end);
     Ok(ExportRequest { end, ..request })
 }
 

@@ -33,7 +33,9 @@ struct GcPiece {
 pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Response, KvError> {
     let GcRequest { span, threshold } = request;
     core.chain.check()?;
-    core.check_span([], [&span])?;
+    let group = core.served_span.read().descriptor.clone();
+    let spans = if span == group.hull() { group.spans() } else { std::slice::from_ref(&span) };
+    core.check_span([], spans)?;
     let threshold = core.raise_gc_threshold(threshold)?;
     // Writes that were checked against the old threshold may lie below the new one. Wait until they are applied.
     core.wait_settled(core.in_flight.on_span(&span, threshold)).await?;
@@ -41,30 +43,32 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
     let mut left = Garbage::default();
     let mut is_count_cut = false;
     core.begin_gc_pass();
-    let mut rest = span.clone();
-    while !rest.is_empty() {
-        let mut piece = GcPiece { span: rest.clone(), removals: WriteBatch::new() };
-        while !rest.is_empty() && piece.removals.byte_len() < BATCH_BYTES.get() {
-            let snapshot = core.engine.snapshot().map_err(|e| e.into_kv(core.id))?;
-            let removals = &mut piece.removals;
-            let found = collect(removals, &snapshot, &rest, threshold, BATCH_BYTES.get(), keys_max);
-            let found = found.map_err(|e| e.into_kv(core.id))?;
-            collected += found.versions;
-            left.join(found.left);
-            is_count_cut |= found.is_count_cut;
-            rest.start = found.resume.unwrap_or_else(|| rest.end.clone());
-            tokio::task::yield_now().await;
-        }
-        if !piece.removals.is_empty() {
-            core.write(&piece).await?;
+    for span in spans {
+        let mut rest = span.clone();
+        while !rest.is_empty() {
+            let mut piece = GcPiece { span: rest.clone(), removals: WriteBatch::new() };
+            while !rest.is_empty() && piece.removals.byte_len() < BATCH_BYTES.get() {
+                let snapshot = core.engine.snapshot().map_err(|e| e.into_kv(core.id))?;
+                let removals = &mut piece.removals;
+                let found = collect(removals, &snapshot, &rest, threshold, BATCH_BYTES.get(), keys_max);
+                let found = found.map_err(|e| e.into_kv(core.id))?;
+                collected += found.versions;
+                left.join(found.left);
+                is_count_cut |= found.is_count_cut;
+                rest.start = found.resume.unwrap_or_else(|| rest.end.clone());
+                tokio::task::yield_now().await;
+            }
+            if !piece.removals.is_empty() {
+                core.write(&piece).await?;
+            }
         }
     }
-    let is_whole = span == core.served_span.read().descriptor.span;
+    let is_whole = spans == core.served_span.read().descriptor.spans();
     if is_whole {
         core.garbage.lock().end_pass(threshold, collected, left, is_count_cut);
         if core.stores_garbage() {
             // Like any next write, this one stores the result.
-            core.write(&GcPiece { span, removals: WriteBatch::new() }).await?;
+            core.write(&GcPiece { span: group.span.clone(), removals: WriteBatch::new() }).await?;
         }
     }
     Ok(Response::Collected(collected))

@@ -83,12 +83,7 @@ pub(super) fn check_effect(range: RangeId, footprint: &Footprint, effect: &Effec
         }
     }
     if let Some(split) = &effect.split {
-        check_invariant!(
-            split.left.id == range
-                && split.right.id != range
-                && split.left.span.end == split.right.span.start,
-            "the two sides of a split do not fit {range}"
-        )?;
+        check_invariant!(split.fits(range), "the two sides of a split do not fit {range}")?;
     }
     if let Some(merge) = &effect.merge {
         check_invariant!(

@@ -8,14 +8,17 @@
 //!
 //! No data moves, because both ranges have their replicas on the same nodes. All commands here hold their latches until
 //! they are applied. So each of them sees only applied state of the others.
+//!
+//! A *join* of two Raft groups takes the same steps. Only the resulting descriptor differs.
 
 use std::sync::Arc;
 
+use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use proto::wire::Durable as _;
 use proto::{KvError, Merge, MergeRequest, Response};
-use storage::keys::{RangeState, merge_outcome_key, range_state_key};
+use storage::keys::{RangeState, merge_outcome_key, mergeable_guest_key, range_state_key};
 use storage::{Error, Space};
 
 use super::{Evaluation, Write};
@@ -24,10 +27,8 @@ use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
-use crate::state::{Thresholds, frozen_for, is_mergeable, put_threshold};
+use crate::state::{MERGEABLE, Thresholds, frozen_for, is_mergeable, put_threshold};
 
-/// The format of the mark that a range may be merged.
-const MERGEABLE: &[u8] = &[1];
 /// The stored outcomes: a format version, then the outcome.
 const ABORTED: &[u8] = &[1, 0];
 const COMMITTED: &[u8] = &[1, 1];
@@ -50,7 +51,7 @@ impl Write for MergeRequest {
     fn footprint(&self) -> Footprint {
         match self {
             MergeRequest::Freeze(merge) => {
-                Footprint { spans: vec![merge.right.span.clone()], ..Footprint::default() }
+                Footprint { spans: merge.right.spans().to_vec(), ..Footprint::default() }
             }
             // A frozen range accepts only a command without keys.
             MergeRequest::Unfreeze(_) => Footprint::default(),
@@ -99,20 +100,20 @@ fn local(eval: &Evaluation<'_>) -> impl Fn(&[u8]) -> Result<Option<Bytes>, Error
     move |key| snapshot.get(Space::Local, key)
 }
 
-fn is_allowed(eval: &Evaluation<'_>) -> Result<bool, KvError> {
-    is_mergeable(local(eval), eval.range()).map_err(|e| eval.error(e))
+fn is_allowed(eval: &Evaluation<'_>, range: base::RangeId) -> Result<bool, KvError> {
+    is_mergeable(local(eval), range).map_err(|e| eval.error(e))
 }
 
 fn allow(eval: &mut Evaluation<'_>, start: &Key, allowed: bool) -> Result<Response, KvError> {
-    let (core, range) = (eval.core, eval.range());
-    {
-        let served_span = core.served_span.read();
-        if served_span.descriptor.span.start != *start {
-            return Err(served_span.changed());
+    let key = {
+        let served_span = eval.core.served_span.read();
+        match served_span.range_at(start)? {
+            range if range.span.start != *start => return Err(served_span.changed()),
+            range if range.is_home() => range_state_key(range.id, RangeState::Mergeable),
+            _ => mergeable_guest_key(start.as_bytes()),
         }
-    }
-    let key = range_state_key(range, RangeState::Mergeable);
-    match (is_allowed(eval)?, allowed) {
+    };
+    match (local(eval)(&key).map_err(|e| eval.error(e))?.is_some(), allowed) {
         (false, true) => eval.batch.put(Space::Local, &key, MERGEABLE),
         (true, false) => eval.batch.delete(Space::Local, &key),
         _ => {}
@@ -125,10 +126,13 @@ fn freeze(eval: &mut Evaluation<'_>, merge: &Merge) -> Result<Response, KvError>
     if !merge.is_possible() || *core.served_span.read().descriptor != merge.right {
         return Err(core.unavailable("it has changed since the merge was planned"));
     }
-    if !is_allowed(eval)? {
+    if merge.is_join && !core.settings.version.is_active(Version::RELEASE_0_5) {
+        return Err(core.unavailable("ranges share a Raft group only from cluster version 8 on"));
+    }
+    if !merge.is_join && !is_allowed(eval, core.id)? {
         return Err(core.unavailable("it was split off on request"));
     }
-    core.served_span.write().begin_split(&merge.right.span.start, eval.command);
+    core.served_span.write().begin_split(Span::all(), eval.command);
     // Only now, so that no lock is granted after the check. A lost lock could make its transaction fail.
     if core.locks.held() > 0 {
         return Err(core.unavailable("transactions hold row locks in it"));
@@ -176,7 +180,13 @@ fn commit(eval: &mut Evaluation<'_>, merge: &Merge, mark: Timestamp) -> Result<R
     }
     let garbage = GarbageRecord::load(&eval.reader, merge.right.id).map_err(|e| eval.error(e))?;
     core.garbage.lock().absorb(garbage.unwrap_or_default());
+    if merge.is_join && is_allowed(eval, merge.right.id)? {
+        eval.batch.put(Space::Local, &mergeable_guest_key(merge.right.span.start.as_bytes()), MERGEABLE);
+    }
     eval.batch.put(Space::Local, &outcome_key(merge), COMMITTED);
+    if merge.is_join {
+        base::sometimes!("two Raft groups joined");
+    }
     eval.merge = Some(Box::new(merge.clone()));
     // The right range may have intents and records.
     eval.lays = true;

@@ -72,7 +72,7 @@ fn proven_commit(request: &RecordRequest) -> Option<(Timestamp, &[Span])> {
 fn keys_to_resolve(core: &Core, request: &RecordRequest) -> Vec<Key> {
     let spans = proven_commit(request).map_or(&[][..], |(_, spans)| spans);
     let range = core.served_span.read().descriptor.clone();
-    let points = spans.iter().filter(|span| span.is_point() && range.span.contains_span(span));
+    let points = spans.iter().filter(|span| span.is_point() && range.has_span(span));
     let keys: Vec<Key> = points.map(|span| span.start.clone()).take(INTENTS_MAX.get() + 1).collect();
     if keys.len() <= INTENTS_MAX.get() { keys } else { Vec::new() }
 }

@@ -9,14 +9,16 @@
 //!
 //! No data moves: versions, intents, records and marks are found by key. The thresholds are kept by range id, so they
 //! are copied.
+//!
+//! The new range always has a Raft group of its own. A *leave* is a split that takes all keys of a guest.
 
 use std::sync::Arc;
 
-use base::{Key, RangeId, Span};
+use base::{RangeId, Span};
 use proto::wire::replication::Split;
 use proto::{KvError, RangeDescriptor, Response, SplitRequest};
 use storage::Space;
-use storage::keys::{RangeState, range_state_key};
+use storage::keys::{RangeState, mergeable_guest_key, range_state_key};
 
 use super::{Evaluation, Write};
 use crate::in_flight::Footprint;
@@ -24,7 +26,7 @@ use crate::latch::{LatchSet, Mode};
 use crate::lease_handoff::HandoffState;
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
-use crate::state::put_threshold;
+use crate::state::{MERGEABLE, put_threshold};
 
 struct SplitAt {
     /// The right-hand side, up to the end of the range.
@@ -33,16 +35,27 @@ struct SplitAt {
 }
 
 pub(crate) async fn execute(core: &Arc<Core>, request: SplitRequest) -> Result<Response, KvError> {
-    let SplitRequest { at, child } = request;
+    divide(core, request, |range, at| range.span.start != *at).await
+}
+
+pub(crate) async fn leave(core: &Arc<Core>, request: SplitRequest) -> Result<Response, KvError> {
+    divide(core, request, |range, at| range.span.start == *at && !range.is_home()).await
+}
+
+/// `is_due` gets the range with the key of the request.
+async fn divide(
+    core: &Arc<Core>,
+    SplitRequest { at, child }: SplitRequest,
+    is_due: fn(&RangeDescriptor, &base::Key) -> bool,
+) -> Result<Response, KvError> {
     core.chain.check()?;
-    core.check_span([&at], [])?;
-    let now = core.served_span.read().descriptor.clone();
-    if now.span.start == at {
-        // An earlier send of this command, or another request, has split the range here.
+    let range = core.served_span.read().range_at(&at)?;
+    if !is_due(&range, &at) {
+        // An earlier send of this command, or another request, has done it.
         core.check_lease(core.now()?).await?;
-        return Ok(Response::Split(vec![RangeDescriptor::clone(&now)]));
+        return Ok(Response::Split(vec![range]));
     }
-    core.write(&SplitAt { right: Span::new(at, now.span.end.clone()), child }).await
+    core.write(&SplitAt { right: Span::new(at, range.span.end), child }).await
 }
 
 impl Write for SplitAt {
@@ -70,16 +83,18 @@ impl Write for SplitAt {
         let core = eval.core;
         let (left, right) = {
             let mut served_span = core.served_span.write();
-            served_span.begin_split(&self.right.start, eval.command);
+            served_span.begin_split(self.right.clone(), eval.command);
             let now = &served_span.descriptor;
-            if now.span.end != self.right.end {
-                return Err(served_span.changed());
-            }
-            let generation = now.generation + 1;
-            let left = Span::new(now.span.start.clone(), self.right.start.clone());
-            let side = |id, span| RangeDescriptor { id, span, generation, replicas: now.replicas.clone() };
-            (side(core.id, left), side(self.child, self.right.clone()))
+            let rest = now.without_part(&self.right).ok_or_else(|| served_span.changed())?;
+            let (span, replicas, generation) = (self.right.clone(), now.replicas.clone(), now.generation + 1);
+            let child = RangeDescriptor { id: self.child, span, replicas, generation, raft_group: None };
+            (RangeDescriptor { generation, ..rest }, child)
         };
+        let mark = mergeable_guest_key(self.right.start.as_bytes());
+        if eval.reader.snapshot().get(Space::Local, &mark).map_err(|e| eval.error(e))?.is_some() {
+            eval.batch.delete(Space::Local, &mark);
+            eval.batch.put(Space::Local, &range_state_key(self.child, RangeState::Mergeable), MERGEABLE);
+        }
         if !planted::on(Bug::SplitForgetsThresholds) {
             let now = *core.thresholds.lock();
             put_threshold(&mut eval.batch, self.child, RangeState::GcThreshold, now.gc);
@@ -99,7 +114,7 @@ impl Core {
         let core = self.clone();
         Box::new(move || {
             let Split { left, right } = *split;
-            let (at, child): (Key, RangeId) = (right.span.start.clone(), right.id);
+            let (gone, child) = (right.span.clone(), right.id);
             let changed = {
                 let mut served_span = core.served_span.write();
                 served_span.cut(left, right);
@@ -109,7 +124,7 @@ impl Core {
             // before.
             let read = core.ts_cache.highest().max(core.thresholds.lock().closed);
             let mark = if planted::on(Bug::SplitForgetsReads) { base::Timestamp::ZERO } else { read };
-            let (locks, packed) = core.locks.split_off(&at, child, &changed);
+            let (locks, packed) = core.locks.split_off(&gone, child, &changed);
             core.handoffs.put(child, HandoffState::new(core.id, mark, locks, packed));
         })
     }

@@ -110,10 +110,14 @@ impl PackedLocks {
         }
     }
 
-    /// Removes the locks from `at` on, and returns them.
-    pub(super) fn split_off(&mut self, at: &Key, account: &Account) -> PackedLocks {
+    /// Removes the locks in a span, and returns them.
+    pub(super) fn split_off(&mut self, span: &base::Span, account: &Account) -> PackedLocks {
         let mut upper = PackedLocks::new(self.txn.clone(), account);
-        upper.keys = self.keys.split_off(at);
+        upper.keys = self.keys.split_off(&span.start);
+        // Those in the later ranges of the Raft group stay.
+        for (key, class) in upper.keys.split_off(&span.end).iter() {
+            self.keys.insert(&key, class);
+        }
         upper.classes = self.classes.iter().map(|class| Class { count: 0, ..class.clone() }).collect();
         for (_, class) in upper.keys.iter() {
             if self.classes[class].count > 0 {

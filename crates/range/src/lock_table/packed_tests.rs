@@ -94,7 +94,8 @@ async fn a_split_divides_packed_locks() {
     let parent = packing_after(10);
     let child = packing_after(10);
     hold(&parent, &txn(1, 1), 0..1000).await.unwrap();
-    let (locks, packed) = parent.split_off(&row(300), RangeId(2), &KvError::DiskFull);
+    let (locks, packed) =
+        parent.split_off(&base::Span::new(row(300), Key::MAX), RangeId(2), &KvError::DiskFull);
     let handoff = crate::lease_handoff::HandoffState::new(RangeId(1), Timestamp::ZERO, locks, packed);
     parent.handoffs.begin(RangeId(2), &child, Some(handoff));
     assert_eq!((parent.held(), child.held()), (300, 700));

@@ -215,7 +215,7 @@ async fn b4_a_merged_range_exports_the_changes_of_both() {
         node.set([1], "left").await;
         node.set([101], "right").await;
         let [left, right] = node.w.kv.descriptors().try_into().unwrap();
-        let merge = Box::new(Merge { left, right, begun: node.later(SECOND) });
+        let merge = Box::new(Merge { left, right, begun: node.later(SECOND), is_join: false });
         let step = async |step| node.w.send(Request::Merge(step)).await.unwrap();
         step(MergeRequest::Allow(key(&name(100)), true)).await;
         let Response::Frozen(mark) = step(MergeRequest::Freeze(merge.clone())).await else { panic!() };

@@ -38,8 +38,13 @@ impl StoreBuilder<Types, LogStore, StateMachine, Arc<LogWriter>> for Builder {
         // The suite purges logs without any applied entry. No range does that.
         let guard = None;
         let range = RangeId(1);
-        let everything =
-            RangeDescriptor { id: range, span: Span::all(), replicas: Vec::new(), generation: 1 };
+        let everything = RangeDescriptor {
+            id: range,
+            span: Span::all(),
+            replicas: Vec::new(),
+            generation: 1,
+            raft_group: None,
+        };
         let mut batch = WriteBatch::new();
         batch.put(Space::Local, &range_state_key(range, RangeState::Descriptor), &everything.encode());
         data.write_synced(&batch).unwrap();

@@ -21,9 +21,9 @@ use std::sync::{Arc, Weak};
 use base::version::{ClusterVersion, Version};
 use base::{RangeId, Span};
 use parking_lot::Mutex;
-use proto::RangeDescriptor;
 use proto::wire::Durable;
 use proto::wire::replication::Applied;
+use proto::{RangeDescriptor, SpanSet};
 use storage::keys::{self, RangeState};
 use storage::sorted::{Sorted, SortedWriter};
 use storage::{Cursor, CursorOptions, Engine, Error, Op, Result, Snapshot, Space, WriteBatch, retained};
@@ -80,13 +80,27 @@ impl Staged {
     }
 }
 
-/// The key spans of all data of a range.
-pub(crate) fn range_spans(range: RangeId, of: &Span) -> Vec<(Space, Vec<u8>, Vec<u8>)> {
-    let (start, end) = keys::range_span(range);
-    let mut spans = vec![(Space::Local, start, end)];
-    let (start, end) = keys::mvcc_span(of);
-    spans.push((Space::Mvcc, start, end));
-    spans.extend(keys::local_spans(of).map(|(start, end)| (Space::Local, start, end)));
+/// A span of keys in the engine.
+pub(crate) struct DataSpan {
+    /// What is stored there: 0 for the state of the range, 1 for versions and intents, and the others for what lies beside
+    /// them. Checksums contain these numbers.
+    pub part: u8,
+    pub space: Space,
+    pub start: Vec<u8>,
+    pub end: Vec<u8>,
+}
+
+/// Where all data of a range lie, if its Raft group has these keys. In the order of the parts, and then of the keys.
+pub(crate) fn range_spans(range: RangeId, of: &[Span]) -> Vec<DataSpan> {
+    let data_span = |part, space, (start, end)| DataSpan { part, space, start, end };
+    let mut spans = vec![data_span(0, Space::Local, keys::range_span(range))];
+    for span in of {
+        spans.push(data_span(1, Space::Mvcc, keys::mvcc_span(span)));
+        spans.extend(
+            (2..).zip(keys::local_spans(span)).map(|(part, keys)| data_span(part, Space::Local, keys)),
+        );
+    }
+    spans.sort_by_key(|span| span.part);
     spans
 }
 
@@ -96,7 +110,7 @@ pub(crate) fn range_spans(range: RangeId, of: &Span) -> Vec<(Space, Vec<u8>, Vec
 pub(crate) struct Pieces {
     range: RangeId,
     contents: Arc<dyn Snapshot>,
-    left: std::vec::IntoIter<(Space, Vec<u8>, Vec<u8>)>,
+    left: std::vec::IntoIter<DataSpan>,
     at: Option<(Space, Box<dyn Cursor>)>,
     pub applied: Applied,
     pub descriptor: RangeDescriptor,
@@ -110,9 +124,9 @@ impl Pieces {
         };
         let applied = Applied::decode(&get(RangeState::Applied)?)?;
         let descriptor = RangeDescriptor::decode(&get(RangeState::Descriptor)?)?;
-        let mut left = range_spans(range, &descriptor.span);
+        let mut left = range_spans(range, descriptor.spans());
         if Bugs::default().has(Bug::SnapshotWithoutRecords) {
-            left.truncate(2);
+            left.retain(|span| span.part < 2);
         }
         let left = left.into_iter();
         Ok(Pieces { range, left, at: None, applied, descriptor, contents })
@@ -128,7 +142,7 @@ impl Pieces {
         let mut piece = WriteBatch::with_capacity(PIECE_BYTES.get() + (64 << 10));
         loop {
             let Some((space, cursor)) = &mut self.at else {
-                let Some((space, start, end)) = self.left.next() else { break };
+                let Some(DataSpan { space, start, end, .. }) = self.left.next() else { break };
                 let options = CursorOptions { bypass_cache: true, ..CursorOptions::within(start, end) };
                 let mut cursor = self.contents.cursor(space, options)?;
                 if cursor.seek_to_first()? {
@@ -253,11 +267,12 @@ fn ingest(data: &dyn Engine, range: &RangeDescriptor, sorted: &mut Option<Sorted
     let Some(entries) = sorted else { return Ok(()) };
     let mut batch = WriteBatch::new();
     batch.put(Space::Local, &keys::staged_key(range.id, INGESTING), &range.encode());
-    let (start, end) = keys::mvcc_span(&range.span);
-    // Only if it is needed: the engine would compact all new files with a range deletion.
-    let within = CursorOptions::within(start.clone(), end.clone());
-    if data.snapshot()?.cursor(Space::Mvcc, within)?.seek_to_first()? {
-        batch.delete_range(Space::Mvcc, &start, &end);
+    for (start, end) in range.spans().iter().map(keys::mvcc_span) {
+        // Only if it is needed: the engine would compact all new files with a range deletion.
+        let within = CursorOptions::within(start.clone(), end.clone());
+        if data.snapshot()?.cursor(Space::Mvcc, within)?.seek_to_first()? {
+            batch.delete_range(Space::Mvcc, &start, &end);
+        }
     }
     data.write_reserved(&batch, false)?;
     data.ingest(entries)?;
@@ -294,11 +309,10 @@ pub(crate) fn install(
     }
     let keeps_rows =
         staged.sorted.is_some() && (old.is_none() || Bugs::default().has(Bug::SnapshotKeepsOldRows));
-    for span in old.map(|old| &old.span).into_iter().chain([&new.span]) {
-        for (space, start, end) in range_spans(range, span) {
-            if space != Space::Mvcc || !keeps_rows {
-                batch.delete_range(space, &start, &end);
-            }
+    let replaced: SpanSet = old.into_iter().chain([new]).flat_map(RangeDescriptor::spans).cloned().collect();
+    for DataSpan { space, start, end, .. } in range_spans(range, replaced.spans()) {
+        if space != Space::Mvcc || !keeps_rows {
+            batch.delete_range(space, &start, &end);
         }
     }
     let overtaken = missing_spans::note(data, old, Some(new), &mut batch)?;
@@ -385,10 +399,11 @@ fn delete_staged(data: &dyn Engine) -> Result<()> {
     batch.delete_range(Space::Local, &start, &end);
     loop {
         if cursor.key().ends_with(&INGESTING.to_be_bytes()) {
-            let ingested = RangeDescriptor::decode(cursor.value())?.span;
+            let ingested = RangeDescriptor::decode(cursor.value())?;
             let here = crate::descriptors(data).map_err(|e| Error::Corrupt(e.to_string()))?;
-            if !here.iter().any(|range| range.span.overlaps(&ingested)) {
-                let (start, end) = keys::mvcc_span(&ingested);
+            for span in ingested.spans().iter().filter(|span| !here.iter().any(|range| range.overlaps(span)))
+            {
+                let (start, end) = keys::mvcc_span(span);
                 batch.delete_range(Space::Mvcc, &start, &end);
             }
         }
@@ -425,7 +440,7 @@ mod tests {
     fn descriptor(end: &str) -> RangeDescriptor {
         let span = Span::new(Key::from(&b"a"[..]), Key::from(end.as_bytes()));
         let replicas = vec![ReplicaDescriptor { node: NodeId(1), voter: true }];
-        RangeDescriptor { id: RANGE, span, replicas, generation: 3 }
+        RangeDescriptor { id: RANGE, span, replicas, generation: 3, raft_group: None }
     }
 
     fn engine(end: &str, keys_of: impl Iterator<Item = String>) -> MemEngine {

@@ -307,7 +307,7 @@ impl StateMachine {
         let Some(now) = &self.descriptor else {
             return Err(self.corrupt("a split of a range without a descriptor"));
         };
-        if left.id != self.range || right.id == self.range || left.span.end != right.span.start {
+        if !split.fits(self.range) {
             return Err(self.corrupt("a split whose descriptors do not fit the range"));
         }
         // The log decides the replicas, not the descriptor at evaluation.
@@ -513,11 +513,12 @@ impl RaftStateMachine<Types> for StateMachine {
         if staged.applied.last.map(log_id_to) != meta.last_log_id {
             return Err(self.corrupt("the data of a snapshot do not match its last entry"));
         }
-        if self.descriptor.as_ref().is_some_and(|old| old.span.end < staged.descriptor.span.end)
-            && !self.bugs.has(Bug::SnapshotOverNeighbours)
-        {
+        let brings_keys =
+            |old: &RangeDescriptor| !staged.descriptor.spans().iter().all(|span| old.has_span(span));
+        if self.descriptor.as_ref().is_some_and(brings_keys) && !self.bugs.has(Bug::SnapshotOverNeighbours) {
             self.neighbours.remove_within(&staged.descriptor).await?;
         }
+        self.neighbours.expect_guests(&staged.descriptor);
         self.last_write.clear();
         let (data, range, old) = (self.data.clone(), self.range, self.descriptor.take());
         let install = || {

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use base::{NodeId, RangeId, Span};
-use proto::RangeDescriptor;
+use proto::{RangeDescriptor, SpanSet};
 use storage::Space;
 use storage::keys::{self, RaftState};
 
@@ -56,7 +56,11 @@ impl Store {
             let claim = self.0.incoming_snapshots.claim(found)?;
             // An empty replica accepts only keys that are missing here.
             let fits = match replica.descriptor() {
-                Ok(_) => self.supersedes_neighbours(found),
+                Ok(_) if self.supersedes_neighbours(found) => true,
+                Ok(own) => {
+                    self.discard_if_returning(&own, found);
+                    false
+                }
                 Err(_) => self.is_missing(found),
             };
             if !fits {
@@ -138,7 +142,7 @@ impl Store {
         }
         if !self.is_missing(remote) {
             // The replicas that have these keys may have been removed from their ranges without noticing it.
-            let here = self.descriptors_in(&remote.span).unwrap_or_default();
+            let here = self.sharing_keys(remote).unwrap_or_default();
             here.iter().for_each(|other| self.doubt_leader(other.id));
             return Ok(None);
         }
@@ -174,13 +178,13 @@ impl Store {
     /// copy.
     fn has_missed_split(&self, range: &RangeDescriptor) -> bool {
         let skipped = || self.missing_of(range.id, |parent| self.0.get(parent).is_some()).unwrap_or_default();
-        self.has_deleted_parent(range) || skipped().iter().any(|span| span.contains_span(&range.span))
+        self.has_deleted_parent(range) || lies_within(range, &skipped())
     }
 
     /// The part of [`Store::has_missed_split`] that does not read the state of all ranges.
     fn has_deleted_parent(&self, range: &RangeDescriptor) -> bool {
         !self.0.has_lost_log.load(Ordering::Acquire)
-            && self.0.deleted.lock().values().any(|span| span.contains_span(&range.span))
+            && self.0.deleted.lock().values().any(|had| lies_within(range, had.spans()))
     }
 
     /// Whether replicas here have all keys that were lost by the ranges which `counts` accepts. The claim of a snapshot is
@@ -195,7 +199,6 @@ impl Store {
     fn missing_of(&self, range: RangeId, counts: impl Fn(RangeId) -> bool) -> Option<Vec<Span>> {
         let found = self.descriptors().and_then(|mut ranges| {
             ranges.extend(self.0.incoming_snapshots.others(range));
-            ranges.sort_by(|a, b| a.span.start.cmp(&b.span.start));
             missing_spans::missing(&*self.0.shared.engines.data, &ranges, counts)
                 .map_err(|e| e.into_kv(RangeId(0)))
         });
@@ -204,22 +207,32 @@ impl Store {
 
     /// M6: whether all other replicas here with keys of this snapshot belong to ranges that were merged away.
     fn supersedes_neighbours(&self, snapshot: &RangeDescriptor) -> bool {
-        let is_obstacle = |other: &RangeDescriptor| {
-            other.id != snapshot.id && other.span.overlaps(&snapshot.span) && !snapshot.supersedes(other)
-        };
-        self.descriptors_in(&snapshot.span).is_ok_and(|all| !all.iter().any(is_obstacle))
+        let is_obstacle =
+            |other: &RangeDescriptor| other.id != snapshot.id && !self.may_replace(snapshot, other);
+        self.sharing_keys(snapshot).is_ok_and(|all| !all.iter().any(is_obstacle))
+    }
+
+    /// The ranges here that have keys of the Raft group of this one.
+    fn sharing_keys(&self, range: &RangeDescriptor) -> Result<Vec<RangeDescriptor>, proto::KvError> {
+        let mut found = self.descriptors_in(&range.hull())?;
+        found.retain(|other| range.overlaps(&other.span));
+        Ok(found)
     }
 
     fn is_missing(&self, range: &RangeDescriptor) -> bool {
         if !range.span.is_empty() && missing_spans::are_all_marked(&*self.0.shared.engines.data) {
             // The claims come first: a snapshot that ends in between has its descriptor by then.
             let claimed = self.0.incoming_snapshots.others(range.id);
-            return !claimed.iter().any(|other| other.span.overlaps(&range.span))
-                && self.descriptors_in(&range.span).is_ok_and(|here| here.is_empty());
+            return !claimed.iter().any(|other| other.shares_keys(range))
+                && self.sharing_keys(range).is_ok_and(|here| here.is_empty());
         }
-        let missing = self.missing(range.id);
-        missing.is_some_and(|missing| missing.iter().any(|missing| missing.contains_span(&range.span)))
+        self.missing(range.id).is_some_and(|missing| lies_within(range, SpanSet::new(missing).spans()))
     }
+}
+
+/// Whether each span of a Raft group lies in one of these.
+fn lies_within(range: &RangeDescriptor, spans: &[Span]) -> bool {
+    range.spans().iter().all(|own| spans.iter().any(|span| span.contains_span(own)))
 }
 
 #[cfg(test)]
@@ -239,7 +252,7 @@ mod tests {
 
     fn range(id: u64, start: &'static str, end: &'static str) -> RangeDescriptor {
         let span = Span::new(Key::from(start.as_bytes()), Key::from(end.as_bytes()));
-        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1 }
+        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1, raft_group: None }
     }
 
     #[tokio::test(start_paused = true)]

@@ -2,7 +2,10 @@
 //!
 //! A range keeps its first key for as long as it exists. So [`DescriptorIndex`] changes only when a replica is opened or
 //! closed, and the descriptors themselves come from one snapshot of the engine, where a split or a merge is one step.
+//!
+//! The guests of a Raft group come and go. The index lists them before they come, and a search skips those that have gone.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Key, RangeId, Span};
@@ -22,13 +25,15 @@ type ReadDescriptor<'a> = &'a dyn Fn(RangeId) -> Option<Result<RangeDescriptor, 
 pub(super) struct DescriptorIndex {
     by_start: BTreeSet<(Key, RangeId)>,
     starts: BTreeMap<RangeId, Key>,
+    /// The first keys that a Raft group has in `by_start` for its guests.
+    guests: BTreeMap<RangeId, Vec<Key>>,
     /// Replicas that had no keys when they were last looked at.
     empty: BTreeSet<RangeId>,
 }
 
 impl DescriptorIndex {
     pub(super) fn insert(&mut self, range: RangeId, span: &Span) {
-        self.remove(range);
+        self.remove_home(range);
         if span.is_empty() {
             self.empty.insert(range);
         } else {
@@ -38,35 +43,71 @@ impl DescriptorIndex {
     }
 
     pub(super) fn remove(&mut self, range: RangeId) {
+        self.set_guests(range, []);
+        self.remove_home(range);
+    }
+
+    /// Lists the guests that a Raft group has in any of these descriptors, and no others.
+    pub(super) fn set_guests<'a>(
+        &mut self,
+        group: RangeId,
+        of: impl IntoIterator<Item = &'a RangeDescriptor>,
+    ) {
+        for start in self.guests.remove(&group).unwrap_or_default() {
+            self.by_start.remove(&(start, group));
+        }
+        for span in of.into_iter().flat_map(RangeDescriptor::guests) {
+            self.by_start.insert((span.start.clone(), group));
+            self.guests.entry(group).or_default().push(span.start.clone());
+        }
+    }
+
+    fn remove_home(&mut self, range: RangeId) {
         self.empty.remove(&range);
         if let Some(start) = self.starts.remove(&range) {
             self.by_start.remove(&(start, range));
         }
     }
 
+    /// The range that an entry stands for, if it still exists.
+    fn read(
+        &self,
+        (start, group): &(Key, RangeId),
+        read: ReadDescriptor<'_>,
+    ) -> Option<Result<RangeDescriptor, KvError>> {
+        self.starts.get(group)?;
+        read(*group)?.map(|home| home.range_at(start).filter(|range| range.span.start == *start)).transpose()
+    }
+
     /// The last `count` ranges that begin at or below a key.
     fn up_to(&self, key: &Key, count: usize, read: ReadDescriptor<'_>) -> Descriptors {
         let below = self.by_start.range(..=(key.clone(), RangeId(u64::MAX))).rev();
-        below.filter_map(|(_, range)| read(*range)).take(count).collect()
+        below.filter_map(|entry| self.read(entry, read)).take(count).collect()
     }
 
     /// The first `count` ranges that begin above a key and below `end`.
     fn above(&self, key: &Key, end: &Key, count: usize, read: ReadDescriptor<'_>) -> Descriptors {
         let above = self.by_start.range((key.clone(), RangeId(u64::MAX))..);
-        above.take_while(|(start, _)| start < end).filter_map(|(_, range)| read(*range)).take(count).collect()
+        above
+            .take_while(|(start, _)| start < end)
+            .filter_map(|entry| self.read(entry, read))
+            .take(count)
+            .collect()
     }
 }
 
 impl Store {
-    /// Descriptors of the ranges with a replica on this node, in key order. Requests must not need all of them.
+    /// The home ranges of the Raft groups with a replica on this node, in key order. Requests must not need all of them.
     ///
     /// # Errors
     /// If an engine cannot be read.
     pub fn descriptors(&self) -> Descriptors {
-        self.select(|_| true, |index, read| index.starts.keys().copied().filter_map(read).collect())
+        self.select(RangeDescriptor::is_home, |index, read| {
+            index.starts.keys().copied().filter_map(read).collect()
+        })
     }
 
-    /// Those that overlap a span.
+    /// The ranges here that overlap a span, also guests.
     ///
     /// # Errors
     /// If an engine cannot be read.
@@ -94,24 +135,34 @@ impl Store {
         }
         let mut known: BTreeMap<RangeId, Option<RangeDescriptor>> = BTreeMap::new();
         let find = |key: &Key| {
-            let id = self.0.index.read().by_start.range(..=(key.clone(), RangeId(u64::MAX))).next_back()?.1;
-            let range = known.entry(id).or_insert_with(|| self.descriptor(id)).as_ref()?;
-            range.span.contains(key.as_bytes()).then_some(id)
+            let index = self.0.index.read();
+            for (start, id) in index.by_start.range(..=(key.clone(), RangeId(u64::MAX))).rev() {
+                let group = known.entry(*id).or_insert_with(|| self.descriptor(*id)).as_ref()?;
+                // Otherwise it was a guest.
+                if group.has_key(start) {
+                    return group.has_key(key).then_some(*id);
+                }
+            }
+            None
         };
         keys.iter().map(find).collect()
     }
 
-    /// That of the last range that begins at or below a key, and so many on each side of it.
+    /// That of the last range that begins at or below a key, and so many on each side of it. One descriptor stands for
+    /// all ranges of its Raft group.
     ///
     /// # Errors
     /// If an engine cannot be read.
     pub fn descriptors_around(&self, key: &Key, neighbours: usize) -> Descriptors {
         let touches = |range: &RangeDescriptor| range.span.start <= *key && *key <= range.span.end;
-        self.select(touches, |index, read| {
+        let mut found = self.select(touches, |index, read| {
             let mut found = index.up_to(key, neighbours.saturating_add(1), read)?;
             found.extend(index.above(key, &Key::MAX, neighbours, read)?);
             Ok(found)
-        })
+        })?;
+        let mut groups = BTreeSet::new();
+        found.retain(|range| !range.is_grouped() || groups.insert(range.id));
+        Ok(found)
     }
 
     /// Those of these ranges.
@@ -120,7 +171,7 @@ impl Store {
     /// If an engine cannot be read.
     pub fn descriptors_of(&self, ranges: &BTreeSet<RangeId>) -> Descriptors {
         self.select(
-            |range| ranges.contains(&range.id),
+            |range| ranges.contains(&range.id) && range.is_home(),
             |index, read| {
                 ranges.iter().copied().filter(|id| index.starts.contains_key(id)).filter_map(read).collect()
             },
@@ -140,7 +191,14 @@ impl Store {
             let index = self.0.index.read();
             // One snapshot for all: a merge changes two descriptors at once.
             let data = self.0.shared.engines.data.snapshot().map_err(|e| e.into_kv(RangeId(0)))?;
-            let read = |range: RangeId| read_descriptor(&*data, range).transpose();
+            let groups: RefCell<BTreeMap<RangeId, RangeDescriptor>> = RefCell::default();
+            let read = |range: RangeId| {
+                let known = groups.borrow().get(&range).cloned();
+                let found = known.map(Ok).or_else(|| read_descriptor(&*data, range).transpose())?;
+                let group = found.as_ref().ok().filter(|found| found.is_grouped());
+                groups.borrow_mut().extend(group.map(|group| (range, group.clone())));
+                Some(found)
+            };
             let mut found = search(&index, &read)?;
             let mut others = index.empty.iter().copied().filter_map(read).collect::<Descriptors>()?;
             drop(index);
@@ -152,11 +210,11 @@ impl Store {
             }
             others.extend(self.0.quarantined.read().values().filter(|range| !range.span.is_empty()).cloned());
             others.extend(pending_splits.descriptors());
-            found.extend(others.into_iter().filter(&is_wanted));
+            found.extend(others.iter().flat_map(RangeDescriptor::each_range).filter(&is_wanted));
             // A new range that was opened meanwhile may be in neither list.
             if !matches!(changes.has_changed(), Ok(true)) {
                 found.sort_by(|a, b| (&a.span.start, a.id).cmp(&(&b.span.start, b.id)));
-                found.dedup_by_key(|range| range.id);
+                found.dedup_by(|a, b| (a.id, &a.span.start) == (b.id, &b.span.start));
                 return Ok(found);
             }
             changes.mark_unchanged();
@@ -196,8 +254,15 @@ mod tests {
         let reads = Cell::new(0);
         let read = |id: RangeId| -> Option<Result<RangeDescriptor, KvError>> {
             reads.set(reads.get() + 1);
-            (id.0 != 500)
-                .then(|| Ok(RangeDescriptor { id, span: span(id), replicas: Vec::new(), generation: 1 }))
+            (id.0 != 500).then(|| {
+                Ok(RangeDescriptor {
+                    id,
+                    span: span(id),
+                    replicas: Vec::new(),
+                    generation: 1,
+                    raft_group: None,
+                })
+            })
         };
         assert_eq!(ids(index.up_to(&key(5_000), 2, &read)), [499, 498]);
         assert_eq!(ids(index.above(&key(5_000), &Key::MAX, 2, &read)), [501, 503]);

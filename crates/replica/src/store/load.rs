@@ -79,7 +79,7 @@ impl Store {
         replica.map(|replica| replica.descriptor()).transpose()
     }
 
-    /// The approximate size of a range on this disk, in bytes.
+    /// The approximate size of a Raft group on this disk, in bytes.
     ///
     /// # Errors
     /// If the engine cannot be read, or this node has no replica of the range.
@@ -94,11 +94,22 @@ impl Store {
         {
             return Ok(known.bytes);
         }
-        let (start, end) = keys::mvcc_span(&replica.descriptor()?.span);
-        let bytes = self.0.shared.engines.data.approximate_size(Space::Mvcc, &start, &end);
-        let bytes = bytes.map_err(|e| e.into_kv(range))?;
+        let bytes = self.size_of(range, replica.descriptor()?.spans())?;
         *replica.size.lock() = Some(Size { bytes, applied, at: tokio::time::Instant::now() });
         Ok(bytes)
+    }
+
+    /// The same for some spans of it, without a cache.
+    ///
+    /// # Errors
+    /// If the engine cannot be read.
+    pub fn size_of(&self, range: RangeId, spans: &[Span]) -> Result<u64, KvError> {
+        let data = &self.0.shared.engines.data;
+        let sizes = spans
+            .iter()
+            .map(keys::mvcc_span)
+            .map(|(start, end)| data.approximate_size(Space::Mvcc, &start, &end));
+        sizes.sum::<Result<u64, _>>().map_err(|e| e.into_kv(range))
     }
 
     /// A key that divides the data of a span into two similar parts, if there is one.

@@ -17,7 +17,7 @@ use storage::{Engines, Space, WriteBatch};
 
 use super::{OpenError, Store, descriptors, quarantine, removal};
 use crate::missing_spans;
-use crate::raft::{Replayed, Replayer, beginning, range_spans, recover_snapshots};
+use crate::raft::{DataSpan, Replayed, Replayer, beginning, range_spans, recover_snapshots};
 
 /// A replica on a surviving node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +43,7 @@ pub struct Survivor {
 /// What one node does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Orders {
-    /// These replicas become the only voter of their range, with this descriptor. In key order.
+    /// These replicas become the only voter of their range, with this descriptor. Parents come before their children.
     pub keep: Vec<RangeDescriptor>,
     /// New, empty ranges for keys that have no surviving replica.
     pub create: Vec<RangeDescriptor>,
@@ -106,7 +106,7 @@ pub async fn carry_out(env: &Env, engines: &Engines, node: NodeId, orders: &Orde
     let (mut data, mut log) = (WriteBatch::new(), WriteBatch::new());
     let replayer = Replayer::new(env, engines);
     let keeping = async {
-        // In key order, so that the split of a range is applied before the range is needed.
+        // In this order, so that the split of a range is applied before the range is needed.
         for range in &orders.keep {
             if engines
                 .data
@@ -116,10 +116,10 @@ pub async fn carry_out(env: &Env, engines: &Engines, node: NodeId, orders: &Orde
                 return Err(OpenError::Replica { range: range.id, why: "its replica is gone".to_owned() });
             }
             let Replayed { applied, descriptor, term, .. } = replay(&replayer, range, true).await?;
-            let end = range.span.end.clone().min(descriptor.span.end.clone());
+            let lacking = || OpenError::Replica { range: range.id, why: "it has other keys".to_owned() };
+            let range = range.within(&descriptor.key_set()).ok_or_else(lacking)?;
             // Keys that were split off by entries which this replica has not got.
-            clear(&mut data, range.id, &Span::new(end.clone(), descriptor.span.end));
-            let range = RangeDescriptor { span: Span::new(range.span.start.clone(), end), ..range.clone() };
+            clear(&mut data, range.id, descriptor.key_set().without(&range.key_set()).spans());
             let last = applied.last.unwrap_or_default();
             let first = LogId { term: term.max(last.term) + 1, index: last.index + 1 };
             begin_alone(&mut data, &mut log, node, &range, first);
@@ -129,9 +129,9 @@ pub async fn carry_out(env: &Env, engines: &Engines, node: NodeId, orders: &Orde
     let kept = keeping.await;
     replayer.close().await;
     kept?;
-    remove_ended(&mut data, descriptors(&*engines.data)?);
+    remove_ended(&mut data, &descriptors(&*engines.data)?);
     for range in &orders.create {
-        clear(&mut data, range.id, &range.span);
+        clear(&mut data, range.id, range.spans());
         begin_alone(&mut data, &mut log, node, range, LogId { term: 1, index: 1 });
     }
     for range in &orders.discard {
@@ -150,24 +150,43 @@ async fn replay(replayer: &Replayer, range: &RangeDescriptor, write: bool) -> Re
 }
 
 /// Removes the replicas whose keys a newer range on this disk has taken over. The data stay: they belong to that range.
-fn remove_ended(data: &mut WriteBatch, mut ranges: Vec<RangeDescriptor>) {
-    ranges.sort_by(|a, b| (&a.span.start, b.generation).cmp(&(&b.span.start, a.generation)));
-    ranges.dedup_by(|range, before| {
-        let has_ended = before.span.end > range.span.start && before.generation > range.generation;
-        if has_ended {
-            let (start, end) = keys::range_span(range.id);
-            data.delete_range(Space::Local, &start, &end);
-            // The store deletes the log when it opens.
-            data.put(Space::Local, &keys::range_state_key(range.id, RangeState::Removed), removal::MARK);
-        }
-        has_ended
-    });
+fn remove_ended(data: &mut WriteBatch, ranges: &[RangeDescriptor]) {
+    let ended = ended_groups(ranges);
+    for range in ranges.iter().filter(|range| ended.contains(&range.id)) {
+        let (start, end) = keys::range_span(range.id);
+        data.delete_range(Space::Local, &start, &end);
+        // The store deletes the log when it opens.
+        data.put(Space::Local, &keys::range_state_key(range.id, RangeState::Removed), removal::MARK);
+    }
 }
 
-/// Deletes all that is stored by the keys of a span.
-fn clear(data: &mut WriteBatch, range: RangeId, span: &Span) {
+/// M5: those of these Raft groups that another one of them supersedes.
+pub fn ended_groups<'a>(groups: impl IntoIterator<Item = &'a RangeDescriptor>) -> BTreeSet<RangeId> {
+    let ranges = sort_out(groups).1.into_iter();
+    ranges.filter(RangeDescriptor::is_home).map(|range| range.id).collect()
+}
+
+/// The ranges of these Raft groups in key order. The second list has those whose first key belongs to a newer group.
+pub fn sort_out<'a>(
+    groups: impl IntoIterator<Item = &'a RangeDescriptor>,
+) -> (Vec<RangeDescriptor>, Vec<RangeDescriptor>) {
+    let mut ranges: Vec<RangeDescriptor> = groups.into_iter().flat_map(RangeDescriptor::each_range).collect();
+    ranges.sort_by(|a, b| (&a.span.start, b.generation).cmp(&(&b.span.start, a.generation)));
+    // The ends and the generations of the earlier ranges that reach the present key.
+    let mut reaching: Vec<(base::Key, u64)> = Vec::new();
+    ranges.into_iter().partition(|range| {
+        // A parent from before the split is older than its child.
+        reaching.retain(|(end, _)| *end > range.span.start);
+        let is_newest = reaching.iter().all(|(_, generation)| *generation <= range.generation);
+        reaching.push((range.span.end.clone(), range.generation));
+        is_newest
+    })
+}
+
+/// Deletes all that is stored by the keys of these spans.
+fn clear(data: &mut WriteBatch, range: RangeId, spans: &[Span]) {
     // The first one is the state of the range.
-    for (space, start, end) in range_spans(range, span).into_iter().skip(1).filter(|_| !span.is_empty()) {
+    for DataSpan { space, start, end, .. } in range_spans(range, spans).into_iter().skip(1) {
         data.delete_range(space, &start, &end);
     }
 }

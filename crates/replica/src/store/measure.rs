@@ -29,9 +29,9 @@ impl Store {
     pub async fn unflushed_sizes(&self) -> Vec<(RangeId, u64)> {
         let (data, led) = (self.0.shared.engines.data.clone(), self.led_ranges().unwrap_or_default());
         let measure = move || {
-            let sizes = led.iter().filter_map(|range| {
+            let sizes = led.iter().flat_map(proto::RangeDescriptor::each_range).filter_map(|range| {
                 let (start, end) = keys::mvcc_span(&range.span);
-                Some((range.id, data.unflushed_size(Space::Mvcc, &start, &end).ok()?))
+                Some((range.range_id(), data.unflushed_size(Space::Mvcc, &start, &end).ok()?))
             });
             sizes.collect::<Vec<_>>()
         };

@@ -28,6 +28,19 @@ impl Store {
         right: RangeDescriptor,
         all_ready: impl Fn(Merge, bool) -> F,
     ) -> Result<(), KvError> {
+        self.unite((left, right), false, all_ready).await
+    }
+
+    /// [`Store::merge`], or with `is_join` a join of two Raft groups: the ranges of `right` become guests of `left`.
+    ///
+    /// # Errors
+    /// As [`Store::merge`].
+    pub async fn unite<F: Future<Output = bool>>(
+        &self,
+        (left, right): (RangeDescriptor, RangeDescriptor),
+        is_join: bool,
+        all_ready: impl Fn(Merge, bool) -> F,
+    ) -> Result<(), KvError> {
         let (range, other) = (left.id, right.id);
         let failed = |why: &str| KvError::Unavailable { range, why: why.to_owned() };
         // M2: a descriptor does not tell non-voters from the voters of a joint configuration.
@@ -35,7 +48,7 @@ impl Store {
             return Err(failed("its replicas are being changed"));
         }
         let begun = self.0.shared.clock.wait_now().await.map_err(|error| failed(&error.to_string()))?;
-        let merge = Box::new(Merge { left, right, begun });
+        let merge = Box::new(Merge { left, right, begun, is_join });
         // Before the freeze too: then a slow replica or a large flush makes no request wait.
         if !all_ready(Merge::clone(&merge), false).await {
             return Err(failed("a replica is not up to date"));

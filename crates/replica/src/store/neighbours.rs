@@ -98,6 +98,7 @@ impl Neighbours {
         self.store()?;
         let is_frozen = store.is_frozen_here(merge).map_err(io::Error::other)?;
         if is_frozen || store.0.shared.bugs.has(Bug::AbsorbWithoutCheck) {
+            self.expect_guests(&merge.merged());
             removal::remove_state(range, batch);
             return Ok(Absorbed { store, range, lock });
         }
@@ -119,6 +120,17 @@ impl Neighbours {
         Err(io::Error::other(format!("this node lacks the data of {range}, which was merged into the range")))
     }
 
+    /// Call this before the descriptor of a Raft group is written with further ranges, so that they are found by key.
+    pub(crate) fn expect_guests(&self, next: &RangeDescriptor) {
+        if next.is_grouped()
+            && let Ok(store) = self.store()
+        {
+            // An engine that cannot be read stops the node.
+            let stored = store.stored_descriptor(next.id).ok().flatten();
+            store.0.index.write().set_guests(next.id, stored.iter().chain([next]));
+        }
+    }
+
     /// M6: deletes the replicas of all other ranges with keys of this snapshot.
     ///
     /// # Errors
@@ -136,8 +148,8 @@ impl Neighbours {
             let store = self.store()?;
             let stored = descriptors(&*store.0.shared.engines.data).map_err(io::Error::other)?;
             let mut others = stored.iter().filter(|other| other.id != snapshot.id);
-            let Some(other) = others.find(|other| other.span.overlaps(&snapshot.span)) else { return Ok(()) };
-            if !snapshot.supersedes(other) {
+            let Some(other) = others.find(|other| other.shares_keys(snapshot)) else { return Ok(()) };
+            if !store.may_replace(snapshot, other) {
                 return Err(io::Error::other(format!("a snapshot of {} overlaps {}", snapshot.id, other.id)));
             }
             base::sometimes!("a snapshot skipped a merge");
@@ -176,6 +188,41 @@ impl Store {
     pub(super) fn is_frozen_here(&self, merge: &Merge) -> Result<bool, Error> {
         Ok(!self.0.quarantined.read().contains_key(&merge.right.id)
             && is_frozen_on(&*self.0.shared.engines.data, merge)?)
+    }
+
+    /// M6, RG3: whether a snapshot proves that another replica here, which has some of its keys, is of no use any more.
+    pub(super) fn may_replace(&self, snapshot: &RangeDescriptor, other: &RangeDescriptor) -> bool {
+        if !snapshot.is_grouped() || self.0.shared.bugs.has(Bug::SnapshotNeedsHomeKey) {
+            return snapshot.supersedes(other);
+        }
+        // The home range of `other` may have joined and left again. But a voter has confirmed each join (RG2), so it has
+        // missed at most the last step of one.
+        let data = &self.0.shared.engines.data;
+        let has_joined = || {
+            let frozen = range::frozen_for(|key| data.get(Space::Local, key), other.id);
+            matches!(frozen, Ok(Some(merge)) if merge.left.id == snapshot.id && merge.merged().generation <= snapshot.generation)
+        };
+        snapshot.has_voter(self.0.shared.node) && (snapshot.supersedes(other) || has_joined())
+    }
+
+    /// RG4: deletes the replica of a Raft group to which this node returns as a learner, because it cannot take a snapshot.
+    /// It may have keys that the replica in its way needs for a snapshot of its own.
+    pub(super) fn discard_if_returning(&self, own: &RangeDescriptor, snapshot: &RangeDescriptor) {
+        let is_outdated = own.generation < snapshot.generation && !snapshot.has_voter(self.0.shared.node);
+        let is_group = own.is_grouped() || snapshot.is_grouped();
+        if !is_outdated || !is_group || self.0.shared.bugs.has(Bug::LearnerKeepsOldReplica) {
+            return;
+        }
+        let (store, own) = (self.clone(), own.clone());
+        self.0.shared.env.spawn("returning-learner", async move {
+            let is_unchanged =
+                async { store.stored_descriptor(own.id).is_ok_and(|now| now.as_ref() == Some(&own)) };
+            match store.remove(own.id, is_unchanged).await {
+                Ok(true) => base::sometimes!("a learner discarded its old replica of a Raft group"),
+                Ok(false) => {}
+                Err(error) => tracing::error!(range = %own.id, %error, "cannot delete an outdated replica"),
+            }
+        });
     }
 
     /// Quarantines a replica from within its state machine, which cannot wait for its own end.

@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 
 use super::{OpenError, Store};
 use crate::missing_spans;
-use crate::raft::range_spans;
+use crate::raft::{DataSpan, range_spans};
 
 /// The format of the mark "the log of this removed replica must still be deleted".
 pub(super) const MARK: &[u8] = &[1];
@@ -26,7 +26,7 @@ pub(super) const MARK: &[u8] = &[1];
 /// The descriptor of a range that is not known here.
 pub(super) fn empty_descriptor(range: RangeId) -> RangeDescriptor {
     let span = Span::new(Key::MIN, Key::MIN);
-    RangeDescriptor { id: range, span, replicas: Vec::new(), generation: 0 }
+    RangeDescriptor { id: range, span, replicas: Vec::new(), generation: 0, raft_group: None }
 }
 
 impl Store {
@@ -120,7 +120,7 @@ impl Store {
             error
         };
         let (data, deleted) = (shared.engines.data.clone(), range.clone());
-        let had = missing_spans::with_skipped(&*data, range).unwrap_or_else(|_| range.span.clone());
+        let had = missing_spans::with_skipped(&*data, range).unwrap_or_else(|_| range.key_set());
         let deleting = move || match delete_data(&*data, &deleted) {
             Err(Error::DiskFull) if !is_marked(&*data, id)? => Ok(false),
             result => result.map(|()| true),
@@ -150,7 +150,7 @@ impl Store {
 /// the range back.
 fn delete_data(data: &dyn Engine, range: &RangeDescriptor) -> Result<(), Error> {
     let mut batch = WriteBatch::new();
-    for (space, start, end) in range_spans(range.id, &range.span) {
+    for DataSpan { space, start, end, .. } in range_spans(range.id, range.spans()) {
         batch.delete_range(space, &start, &end);
     }
     remove_state(range.id, &mut batch);

@@ -20,7 +20,7 @@ const R2: RangeId = RangeId(2);
 
 fn alone(node: NodeId, id: RangeId, start: Key, end: Key) -> RangeDescriptor {
     let replicas = vec![ReplicaDescriptor { node, voter: true }];
-    RangeDescriptor { id, span: Span::new(start, end), replicas, generation: 9 }
+    RangeDescriptor { id, span: Span::new(start, end), replicas, generation: 9, raft_group: None }
 }
 
 fn key(text: &str) -> Key {
@@ -114,7 +114,7 @@ async fn before_a_merge(damage: &WriteBatch) -> (Cluster, Vec<(RangeId, Key)>) {
     cluster.send(R2, Request::Merge(MergeRequest::Allow(key("m"), true))).await;
     cluster.send(R2, commit(&["x"])).await;
     let [left, right] = cluster.store(leader).descriptors().expect("read").try_into().expect("two ranges");
-    let merge = Box::new(Merge { left, right, begun: Timestamp::new(1, 0) });
+    let merge = Box::new(Merge { left, right, begun: Timestamp::new(1, 0), is_join: false });
     let (_, frozen) = cluster.send(R2, Request::Merge(MergeRequest::Freeze(merge.clone()))).await;
     let Response::Frozen(mark) = frozen else { panic!("{frozen:?}") };
     cluster.converge().await;

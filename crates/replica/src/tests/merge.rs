@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use base::version::Version;
 use base::{Key, NodeId, RangeId, Timestamp};
 use proto::{KvError, Merge, MergeRequest, RangeDescriptor, Request, Response};
 use storage::keys::{self, RangeState};
@@ -31,17 +32,17 @@ impl Cluster {
         cluster.send(R2, step(MergeRequest::Allow(Key::from(&b"m"[..]), true))).await;
         cluster.send(R2, commit(&["x"])).await;
         let [left, right] = cluster.store(leader).descriptors().unwrap().try_into().unwrap();
-        (cluster, leader, Box::new(Merge { left, right, begun: Timestamp::new(1, 0) }))
+        (cluster, leader, Box::new(Merge { left, right, begun: Timestamp::new(1, 0), is_join: false }))
     }
 
-    async fn all_ready(&self, merge: &Merge, frozen: bool) -> bool {
+    pub(super) async fn all_ready(&self, merge: &Merge, frozen: bool) -> bool {
         let stores = self.network.all();
         let answers = stores.iter().map(|(_, store)| store.is_ready_to_merge(merge, frozen));
         futures::future::join_all(answers).await == [true; 3]
     }
 
     /// Cuts the power of these nodes, and starts them again.
-    async fn crash(&mut self, nodes: &[NodeId]) {
+    pub(super) async fn crash(&mut self, nodes: &[NodeId]) {
         let stores: Vec<_> = nodes.iter().map(|node| self.store(*node)).collect();
         nodes.iter().for_each(|node| self.network.forget(*node));
         // First, so that they confirm nothing that the disks below lack.
@@ -94,7 +95,7 @@ impl Cluster {
                 continue;
             }
             for key in ["a", "x"] {
-                let range = all[0].iter().find(|range| range.span.contains(key.as_bytes())).unwrap().id;
+                let range = all[0].iter().find(|range| range.has_key(&Key::from(key.as_bytes()))).unwrap().id;
                 if !matches!(self.send(range, get(key)).await, (_, Response::Get(found)) if found[0].is_some())
                 {
                     return Err(format!("the row {key} is lost"));
@@ -107,10 +108,10 @@ impl Cluster {
     }
 }
 
-const LONG_LOGS: (u64, u64) = (1 << 20, 1 << 24);
-const SHORT_LOGS: (u64, u64) = (1 << 10, 1 << 11);
+pub(super) const LONG_LOGS: (u64, u64) = (1 << 20, 1 << 24);
+pub(super) const SHORT_LOGS: (u64, u64) = (1 << 10, 1 << 11);
 
-fn other_than(node: NodeId) -> NodeId {
+pub(super) fn other_than(node: NodeId) -> NodeId {
     NODES[node.0 as usize % 3]
 }
 
@@ -163,8 +164,11 @@ const FAULTS: [Fault; 9] = [
 
 /// Runs a merge. The fault happens after so many milliseconds; each message takes one. Returns whether the ranges were
 /// merged.
-async fn merge_with(bugs: Bugs, fault: Fault, after: u64) -> Result<bool, String> {
+async fn merge_with(bugs: Bugs, is_join: bool, fault: Fault, after: u64) -> Result<bool, String> {
     let (mut cluster, leader, merge) = Cluster::with_two_ranges(bugs, LONG_LOGS).await;
+    if is_join {
+        cluster.version.raise(Version::RELEASE_0_5);
+    }
     let (store, network) = (cluster.store(leader), cluster.network.clone());
     let Merge { left, right, .. } = Merge::clone(&merge);
     let merging = tokio::spawn(async move {
@@ -176,7 +180,7 @@ async fn merge_with(bugs: Bugs, fault: Fault, after: u64) -> Result<bool, String
             tokio::time::sleep(Duration::from_millis(2)).await;
             ready
         };
-        store.merge(left, right, ready).await
+        store.unite((left, right), is_join, ready).await
     });
     tokio::time::sleep(Duration::from_millis(after)).await;
     let (store, follower) = (cluster.store(leader), other_than(leader));
@@ -211,11 +215,11 @@ async fn merge_with(bugs: Bugs, fault: Fault, after: u64) -> Result<bool, String
 /// A merge without faults has reached all replicas by then.
 const STEPS: u64 = 16;
 
-async fn with_every_fault(bugs: &Bugs, faults: &[Fault]) -> Checked {
+async fn with_every_fault(bugs: &Bugs, is_join: bool, faults: &[Fault]) -> Checked {
     for fault in faults {
         let mut outcomes = Vec::new();
         for after in 0..=STEPS {
-            let merged = merge_with(bugs.clone(), *fault, after).await;
+            let merged = merge_with(bugs.clone(), is_join, *fault, after).await;
             outcomes.push(merged.map_err(|why| format!("{fault:?} after {after} ms: {why}"))?);
         }
         assert!(outcomes[STEPS as usize], "{fault:?}: the merge takes longer");
@@ -229,13 +233,32 @@ async fn with_every_fault(bugs: &Bugs, faults: &[Fault]) -> Checked {
 
 #[tokio::test(start_paused = true)]
 async fn a_fault_at_any_step_leaves_one_range_or_two_with_all_rows() {
-    assert_eq!(with_every_fault(&Bugs::default(), &FAULTS).await, Ok(()));
+    assert_eq!(with_every_fault(&Bugs::default(), false, &FAULTS).await, Ok(()));
+}
+
+/// RG2.
+#[tokio::test(start_paused = true)]
+async fn a_fault_at_any_step_of_a_join_leaves_one_raft_group_or_two_with_all_rows() {
+    assert_eq!(with_every_fault(&Bugs::default(), true, &FAULTS).await, Ok(()));
+    let found = with_every_fault(&Bugs::planted(Bug::MergeBeforeDurable), true, &[Fault::AllCrash]).await;
+    assert!(found.unwrap_err().contains("could not apply"));
+}
+
+/// A node of release 0.4.0 would apply a join as a merge.
+#[tokio::test(start_paused = true)]
+async fn a_join_is_refused_before_cluster_version_8() {
+    let (cluster, leader, merge) = Cluster::with_two_ranges(Bugs::default(), LONG_LOGS).await;
+    cluster.version.raise(Version::RELEASE_0_4);
+    let Merge { left, right, .. } = *merge;
+    let ready = async |merge: Merge, frozen| cluster.all_ready(&merge, frozen).await;
+    let refusal = cluster.store(leader).unite((left, right), true, ready).await.unwrap_err();
+    assert!(refusal.to_string().contains("only from cluster version 8 on"), "{refusal}");
 }
 
 /// M2.
 #[tokio::test(start_paused = true)]
 async fn a_freeze_that_is_not_durable_is_found() {
-    let found = with_every_fault(&Bugs::planted(Bug::MergeBeforeDurable), &[Fault::AllCrash]).await;
+    let found = with_every_fault(&Bugs::planted(Bug::MergeBeforeDurable), false, &[Fault::AllCrash]).await;
     assert!(found.unwrap_err().contains("could not apply"));
 }
 

@@ -151,7 +151,8 @@ async fn a_node_on_an_old_disk_gives_a_replaced_leader_no_quorum() {
     let restored = reopen(&mut cluster, NEW, |disks| *disks = disks.crashed(false)).await;
     // The keys of the range become missing while the first message of the leader is handled.
     let span = Span::new(Key::from(&b"m"[..]), Key::from(&b"n"[..]));
-    let neighbour = RangeDescriptor { id: base::RangeId(9), span, replicas: Vec::new(), generation: 1 };
+    let neighbour =
+        RangeDescriptor { id: base::RangeId(9), span, replicas: Vec::new(), generation: 1, raft_group: None };
     let delay = restored.delay_creation(R1, &neighbour).await;
     cluster.network.heal();
     cluster.network.cut(other);

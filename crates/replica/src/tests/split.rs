@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use base::env::Blocking;
+use base::version::{ClusterVersion, Version};
 use base::{Key, NodeId, ProcessId, RangeId, Timestamp, TxnId};
 use futures::future::join_all;
 use proto::{
@@ -128,6 +129,8 @@ pub(super) struct Cluster {
     /// `log_bytes_max` and `log_bytes_flush`.
     log_bytes: (u64, u64),
     bugs: Bugs,
+    /// The cluster version of all nodes. It begins as the oldest one.
+    pub(super) version: ClusterVersion,
 }
 
 pub(super) const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -140,7 +143,8 @@ impl Cluster {
 
     pub(super) async fn start_with(bugs: Bugs, log_bytes: (u64, u64)) -> Cluster {
         let disks = NODES.map(|_| Disks::default()).to_vec();
-        let cluster = Cluster { network: TestNetwork::default(), disks, log_bytes, bugs };
+        let version = ClusterVersion::new(Version::OLDEST);
+        let cluster = Cluster { network: TestNetwork::default(), disks, log_bytes, bugs, version };
         for node in NODES {
             cluster.open(node).await;
         }
@@ -149,6 +153,7 @@ impl Cluster {
 
     pub(super) async fn open(&self, node: NodeId) -> Store {
         let mut setup = Setup { real: true, bugs: self.bugs.clone(), ..self.network.setup(node) };
+        setup.version = self.version.clone();
         (setup.config.log_bytes_max, setup.config.log_bytes_flush) = self.log_bytes;
         self.network.open_as(setup, &self.disks[node.0 as usize - 1]).await
     }

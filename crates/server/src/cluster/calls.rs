@@ -41,6 +41,7 @@ pub(crate) const V4: Version = Version::INITIAL;
 pub(crate) const V5: Version = Version::PLACEMENT;
 pub(crate) const V6: Version = Version::RELEASE_0_3;
 pub(crate) const V7: Version = Version::RELEASE_0_4;
+const V8: Version = Version::RELEASE_0_5;
 
 /// What a replica answers to a request.
 pub(crate) type RangeAnswer = Result<Response, KvError>;
@@ -225,6 +226,9 @@ calls! {
     Settle settle(range: RangeId) -> Result<settle::Step, String>, (V7, Purpose::Placement) => node.mover.settle(range).await;
     /// The round trips from the node to the other regions.
     Distances distances -> Distances, (V7, Purpose::Status) => regions::distances(node.peers().network());
+    /// [`Call::ReadyToMerge`] for a join of two Raft groups.
+    ReadyToJoin ready_to_join(merge: Box<Merge>, frozen: bool) -> bool, (V8, Purpose::Placement)
+        => node.store().is_ready_to_merge(&Merge { is_join: true, ..*merge }, frozen).await;
 }
 
 impl Call {

@@ -83,7 +83,13 @@ mod tests {
         put(&*engines.log, Space::Log, &node_state_key(NodeState::ClockNearBound));
         let first = || {
             let replicas = vec![ReplicaDescriptor { node: NodeId(1), voter: true }];
-            vec![RangeDescriptor { id: RangeId(1), span: Span::all(), replicas, generation: 1 }]
+            vec![RangeDescriptor {
+                id: RangeId(1),
+                span: Span::all(),
+                replicas,
+                generation: 1,
+                raft_group: None,
+            }]
         };
         begin(&env, &engines).await.unwrap();
         replica::join(&env, &engines).await.unwrap();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::{NodeId, Span};
-use proto::{ClusterView as _, RangeDescriptor, RangeMode, RangeStatus};
+use proto::{ClusterView as _, RangeDescriptor, RangeMode, RangeStatus, SpanSet};
 use replica::{Followers, Store};
 use rpc::CallError;
 
@@ -33,11 +33,9 @@ impl Leaders {
         let (mut led, others) = futures::future::join(here, futures::future::join_all(others)).await;
         led.extend(others.into_iter().flatten());
         led.sort_by(|a, b| a.descriptor.span.start.cmp(&b.descriptor.span.start));
-        let covered = joined(led.iter().map(|range| &range.descriptor.span));
+        let covered: SpanSet = led.iter().flat_map(|range| range.descriptor.spans()).cloned().collect();
         let mut leaderless = store.descriptors().unwrap_or_default();
-        leaderless.retain(|range| {
-            !covered.iter().any(|span| span.start <= range.span.start && range.span.end <= span.end)
-        });
+        leaderless.retain(|range| !range.spans().iter().all(|span| covered.covers(span)));
         Leaders { led, leaderless }
     }
 }
@@ -72,19 +70,6 @@ fn from_mode(
     Followers { descriptor, voters: vec![voters], applied: 0, behind }
 }
 
-/// Joins the spans that touch or overlap. They are sorted by their starts.
-fn joined<'a>(spans: impl Iterator<Item = &'a Span>) -> Vec<Span> {
-    let mut all: Vec<Span> = Vec::new();
-    for span in spans {
-        match all.last_mut() {
-            Some(last) if span.end <= last.end => {}
-            Some(last) if span.start <= last.end => last.end = span.end.clone(),
-            _ => all.push(span.clone()),
-        }
-    }
-    all
-}
-
 #[cfg(test)]
 mod tests {
     use base::RangeId;
@@ -96,7 +81,13 @@ mod tests {
     fn the_mode_of_an_old_leader_never_clears_a_follower_that_may_be_behind() {
         let behind = |mode, voters: u64, down: u64| {
             let replicas = (1..=voters).map(|n| ReplicaDescriptor { node: NodeId(n), voter: true }).collect();
-            let range = RangeDescriptor { id: RangeId(1), span: Span::all(), replicas, generation: 1 };
+            let range = RangeDescriptor {
+                id: RangeId(1),
+                span: Span::all(),
+                replicas,
+                generation: 1,
+                raft_group: None,
+            };
             let behind = from_mode(range, mode, NodeId(1), |node| node.0 != down).behind;
             behind.into_iter().map(|node| node.0).collect::<Vec<_>>()
         };

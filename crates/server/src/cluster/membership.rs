@@ -44,7 +44,8 @@ pub async fn load_or_join(
     if founders.contains(&found.node.0) {
         let voter = |node| ReplicaDescriptor { node: NodeId(node), voter: true };
         let replicas = founders.map(voter).collect();
-        let first = RangeDescriptor { id: FIRST_RANGE, span: Span::all(), replicas, generation: 1 };
+        let first =
+            RangeDescriptor { id: FIRST_RANGE, span: Span::all(), replicas, generation: 1, raft_group: None };
         replica::bootstrap(env, engines, vec![first], WriteBatch::new()).await?;
     } else {
         replica::join(env, engines).await?;

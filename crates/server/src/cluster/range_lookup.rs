@@ -75,7 +75,7 @@ impl Lookup {
 
 impl LookupAnswer {
     fn is_from_leader(&self, seek: &Seek) -> bool {
-        self.ranges.iter().any(|range| seek.finds(range) && self.led.contains(&range.id))
+        self.ranges.iter().any(|range| seek.in_group_of(range).is_some() && self.led.contains(&range.id))
     }
 }
 
@@ -99,7 +99,7 @@ impl RangeLookup {
         while at < span.end {
             let seek = Seek::At(at);
             let found = self.search(&seek, likely).await;
-            let Some(range) = found.into_iter().find(|range| seek.finds(range)) else {
+            let Some(range) = found.iter().find_map(|range| seek.in_group_of(range)) else {
                 return Err(KvError::Unavailable {
                     range: RangeId(0),
                     why: "no range is known for a key".into(),
@@ -123,7 +123,8 @@ impl RangeLookup {
         let mut unasked = self.peers.live();
         while !is_settled && !unasked.is_empty() {
             // An answer may name further replicas.
-            likely.extend(found.iter().filter(|range| seek.finds(range)).flat_map(RangeDescriptor::voters));
+            let sought = found.iter().filter(|range| seek.in_group_of(range).is_some());
+            likely.extend(sought.flat_map(RangeDescriptor::voters));
             let mut answers = FuturesUnordered::new();
             for node in next_to_ask(&mut unasked, &likely) {
                 answers.push(question.ask(&self.peers, node));
@@ -158,7 +159,8 @@ impl DescriptorSource for RangeLookup {
     fn lookup_here(&self, seek: &Seek) -> Option<Vec<RangeDescriptor>> {
         let found = self.store.descriptors_around(seek.key(), NEIGHBOURS.get()).ok()?;
         // Without a leader, the replica here may be outdated: a replica that was replaced is not told.
-        let is_led = found.iter().any(|range| seek.finds(range) && self.store.is_led(range.id));
+        let is_led =
+            found.iter().any(|range| seek.in_group_of(range).is_some() && self.store.is_led(range.id));
         is_led.then_some(found)
     }
 

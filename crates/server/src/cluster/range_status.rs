@@ -42,14 +42,16 @@ impl RangeStatuses {
             for (node, there) in futures::future::join_all(self.peers.live().into_iter().map(ask)).await {
                 known.extend(there.into_iter().flatten().map(|range| (node, range)));
             }
-            // For each range, the status with the newest descriptor counts; among equals that of the leaseholder, then
+            // For each Raft group, the answer with the newest descriptor counts; among equals that of the leaseholder, then
             // one that names the leaseholder.
             known.sort_by_key(|(node, range)| {
                 let is_leaseholder = range.leaseholder == Some(*node);
-                (range.descriptor.id, range.descriptor.generation, is_leaseholder, range.leaseholder)
+                (range.descriptor.id, range.descriptor.generation, is_leaseholder, range.leaseholder, *node)
             });
             known.reverse();
-            known.dedup_by_key(|(_, range)| range.descriptor.id);
+            known.dedup_by(|(node, range), (best, kept)| {
+                range.descriptor.id == kept.descriptor.id && node != best
+            });
             all = known.into_iter().map(|(_, range)| range).collect();
             // A node may still have the replica of a range that was merged away.
             let start = |range: &RangeStatus| range.descriptor.span.start.clone();
@@ -103,7 +105,7 @@ impl RangeStatuses {
             loads.extend(there.into_iter().flatten());
         }
         for range in ranges {
-            range.load = loads.remove(&range.descriptor.id);
+            range.load = loads.get(&range.descriptor.id).cloned();
         }
     }
 

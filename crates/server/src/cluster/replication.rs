@@ -149,8 +149,7 @@ pub(crate) fn next_members(
     nodes: &[NodeCondition],
 ) -> Option<Members> {
     // A range that lies in two zones is about to be split.
-    let zone = zones.filter(|zones| zones.boundary_in(&range.span).is_none());
-    let zone = zone.map(|zones| &**zones.at(&range.span));
+    let zone = zones.and_then(|zones| crate::placement::zones::only_zone(zones, range));
     let broken = store.lost_log(range.id);
     let planned = plan(range, store.node(), zone, nodes, &broken);
     let has_roles = match zone {

@@ -116,7 +116,7 @@ impl RangeStatuses {
         let answers = join_all(nodes.into_iter().map(|node| self.unflushed_at(node))).await;
         let unflushed: BTreeMap<RangeId, u64> = answers.into_iter().flatten().collect();
         for range in &mut ranges {
-            range.bytes += unflushed.get(&range.descriptor.id).copied().unwrap_or(0);
+            range.bytes += unflushed.get(&range.descriptor.range_id()).copied().unwrap_or(0);
         }
         Ok(ranges)
     }

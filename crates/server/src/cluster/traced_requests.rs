@@ -83,6 +83,7 @@ pub(super) fn name(request: &Request) -> &'static str {
         Request::Export(_) | Request::ExportShards(..) => "Export",
         Request::Gc(_) => "Gc",
         Request::Split(_) => "Split",
+        Request::Leave(_) => "Leave",
         Request::ReadLease(_) => "ReadLease",
         Request::Merge(_) => "Merge",
     }

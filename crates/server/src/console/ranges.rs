@@ -114,12 +114,21 @@ fn replicas(visit: &Visit<'_>, range: &RangeStatus) -> Html {
     )
 }
 
+/// The id of a range, and that of its Raft group if it shares one.
+fn name(range: &proto::RangeDescriptor) -> Html {
+    match range.is_grouped() {
+        true => text(format!("{} in group {}", range.range_id().0, range.id.0)),
+        false => text(range.id.0),
+    }
+}
+
 /// The page of all ranges.
 pub async fn all(visit: &Visit<'_>) -> Html {
     let (listed, query) = (list(visit).await, &visit.query);
     let (names, wanted) = (visit.observer.key_names(), query.get("q").trim().to_lowercase());
     let matches = |range: &&RangeStatus| {
         wanted.is_empty()
+            || wanted.parse() == Ok(range.descriptor.range_id().0)
             || wanted.parse() == Ok(range.descriptor.id.0)
             || names.tables_in(&range.descriptor.span).any(|table| table.to_lowercase().contains(&wanted))
     };
@@ -133,7 +142,7 @@ pub async fn all(visit: &Visit<'_>) -> Html {
     let (shown, pages) = paged(query, &found);
     let rows = shown.iter().map(|range| {
         [
-            text(range.descriptor.id.0),
+            name(&range.descriptor),
             mode(range.mode),
             contents(&names, &range.descriptor.span),
             replicas(visit, range),
@@ -190,7 +199,7 @@ pub async fn hot(visit: &Visit<'_>) -> Html {
         let hot_key = load.hot_key.as_ref().map(|key| code(&names.key(key), KEY_BYTES_MAX));
         let not_split = load.not_split.as_ref().map(|why| html!("<small>Not split: {}</small>", why));
         Some([
-            text(range.descriptor.id.0),
+            name(&range.descriptor),
             html!(
                 r#"{}<progress max="{}" value="{}"></progress>"#,
                 units::rate(load.requests),

@@ -173,7 +173,7 @@ mod tests {
     fn descriptor(voters: &[u64]) -> RangeDescriptor {
         let replicas =
             nodes(voters).into_iter().map(|node| ReplicaDescriptor { node, voter: true }).collect();
-        RangeDescriptor { id: RangeId(7), span: Span::all(), replicas, generation: 1 }
+        RangeDescriptor { id: RangeId(7), span: Span::all(), replicas, generation: 1, raft_group: None }
     }
 
     /// For node 1. The nodes 2 to 5 stay, 6 stops, and 7 is down.

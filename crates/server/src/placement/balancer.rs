@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use base::version::Version;
 use base::{NodeId, ProcessId, RangeId};
+use catalog::zone::ZoneMap;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use proto::{BoxFuture, RangeEvent};
 use replica::KeySample;
@@ -20,6 +21,7 @@ use super::mover::Mover;
 use super::overview::{NodeSummary, Summary};
 use super::plan::{Change, Move, View, plan, relief};
 use super::queue::{MoveQueue, QUEUED_MAX};
+use super::raft_groups::{self, Leave, Regrouping};
 use super::range_log::Action;
 use super::survey::{self, ANSWERED_WITHIN, History, Survey};
 use super::ties::Ties;
@@ -71,6 +73,9 @@ struct Memory {
     survey: Survey,
     history: History,
     trials: Trials,
+    regrouping: Regrouping,
+    /// The leaves of ranges from their Raft groups.
+    leaving: Option<AbortOnDropHandle<()>>,
     ties: Ties,
     replaced: BTreeMap<NodeId, ProcessId>,
     /// How long the last plan took.
@@ -139,13 +144,16 @@ impl Balancer {
                 if let Change::Merge { right, .. } = step.change {
                     memory.history.quiet_since.insert(right, Instant::now());
                 }
+                if let Change::Join { right, .. } = step.change {
+                    memory.regrouping.join_has_failed(right, Instant::now());
+                }
                 memory.failed.push((step.clone(), Instant::now()));
             }
         }
         let action = match step.change {
             Change::Replica { .. } => Action::MoveReplica,
             Change::Leader { .. } => Action::MoveLeader,
-            Change::Merge { .. } => Action::Merge,
+            Change::Merge { .. } | Change::Join { .. } => Action::Merge,
         };
         self.here.overview.log().add(
             action,
@@ -206,9 +214,10 @@ impl Balancer {
         }
         self.assign_groups(&mut view, memory).await;
         self.advance_trials(&mut view, memory).await;
+        let is_regrouping = self.regroup(&mut view, &zones, memory);
         let begun = Instant::now();
         memory.failed.retain(|(step, at)| at.elapsed() < retry_after(step));
-        let mut is_idle = view.moving.is_empty() && !memory.trials.is_active();
+        let mut is_idle = view.moving.is_empty() && !memory.trials.is_active() && !is_regrouping;
         for step in plan(&view) {
             let Some(range) = view.ranges.get(&step.range) else { continue };
             if memory.failed.iter().any(|(failed, _)| *failed == step) {
@@ -271,6 +280,35 @@ impl Balancer {
         memory.splitting = Some(AbortOnDropHandle::new(task));
     }
 
+    /// Notes which Raft groups should join, and lets ranges leave theirs. Returns whether there is any such change.
+    fn regroup(&self, view: &mut View, zones: &ZoneMap, memory: &mut Memory) -> bool {
+        if !self.here.peers.network().version().is_active(Version::RELEASE_0_5) {
+            return false;
+        }
+        let idle_after = self.limits.with_settings().merge_after;
+        let leaves = memory.regrouping.advise(view, (zones, &memory.ties), idle_after, Instant::now());
+        let has_leaves = !leaves.is_empty();
+        if has_leaves && memory.leaving.as_ref().is_none_or(|task| task.is_finished()) {
+            let (here, ranges) = (self.here.clone(), self.ranges.clone());
+            let task = tokio::spawn(async move {
+                for Leave { range, start, reason } in leaves {
+                    tracing::info!(%range, reason, "a range leaves its Raft group");
+                    let error = ranges.leave(&start).await.err().map(|error| error.to_string());
+                    let (at, node, has_failed) = (here.store.wall_time(), here.store.node(), error.is_some());
+                    let (change, reason) = ("leave the Raft group".to_owned(), reason.to_owned());
+                    let event = RangeEvent { at, node, range, change, key: Some(start), reason, error };
+                    here.overview.log().add(Action::Split, event);
+                    if has_failed {
+                        return;
+                    }
+                    base::sometimes!("a range left its Raft group");
+                }
+            });
+            memory.leaving = Some(AbortOnDropHandle::new(task));
+        }
+        has_leaves || !view.joins.is_empty()
+    }
+
     /// Asks a leaseholder which keys the requests to its range use.
     async fn profile(&self, view: &View, id: RangeId) -> Option<(RangeId, Profile)> {
         let range = view.ranges.get(&id)?;
@@ -293,7 +331,7 @@ impl Balancer {
         if is_active
             && view.complete
             && !memory.trials.is_moving()
-            && view.nodes.len() > 1
+            && (view.nodes.len() > 1 || raft_groups::ENABLED.get())
             && view.ranges.len() > 1
             && let Some(ties) = self.ties(view).await
         {
@@ -369,7 +407,7 @@ impl Balancer {
         let (here, same) = (self.here.clone(), step.clone());
         let to = match step.change {
             Change::Replica { to, .. } | Change::Leader { to } => to,
-            Change::Merge { .. } => leader,
+            Change::Merge { .. } | Change::Join { .. } => leader,
         };
         // In a task, so that it continues while the next plan is made.
         let task = tokio::spawn(async move {

@@ -40,7 +40,7 @@ impl Mover {
         let moves_leader = match step.change {
             Change::Leader { .. } => true,
             Change::Replica { from, .. } => from == here,
-            Change::Merge { .. } => false,
+            Change::Merge { .. } | Change::Join { .. } => false,
         };
         // A node that leaves does not wait for a transaction, which may be idle.
         if (moves_leader || step.via.is_some())
@@ -65,21 +65,23 @@ impl Mover {
                 self.check_target(step, to).await?;
                 self.transfer(step, to).await
             }
-            Change::Merge { right, generation } => {
+            Change::Merge { right, generation } | Change::Join { right, generation } => {
+                let is_join = matches!(step.change, Change::Join { .. });
                 let (right, _claim) = self.claim(right, generation)?;
                 let gates = &parking_lot::Mutex::new(None);
-                let merged = self.store.merge(range, right, |merge: Merge, frozen: bool| async move {
-                    // From the freeze on, no locks are granted anyway.
-                    *gates.lock() = None;
-                    let (left, right) = (merge.left.id, merge.right.id);
-                    let is_ready = self.all_ready(merge, frozen).await;
-                    if is_ready && !frozen && step.reason.is_trial() {
-                        // If locks remain, the freeze fails and says so.
-                        let closed = self.store.drain_locks(left, right).await;
-                        *gates.lock() = closed;
-                    }
-                    is_ready
-                });
+                let merged =
+                    self.store.unite((range, right), is_join, |merge: Merge, frozen: bool| async move {
+                        // From the freeze on, no locks are granted anyway.
+                        *gates.lock() = None;
+                        let (left, right) = (merge.left.id, merge.right.id);
+                        let is_ready = self.all_ready(merge, frozen).await;
+                        if is_ready && !frozen && (is_join || step.reason.is_trial()) {
+                            // If locks remain, the freeze fails and says so.
+                            let closed = self.store.drain_locks(left, right).await;
+                            *gates.lock() = closed;
+                        }
+                        is_ready
+                    });
                 merged.await.map_err(|error| error.to_string())
             }
             Change::Replica { from, to } => {
@@ -128,7 +130,8 @@ impl Mover {
 
     /// M2: asks the nodes of all replicas whether they can apply a merge.
     async fn all_ready(&self, merge: Merge, frozen: bool) -> bool {
-        let call = Call::ready_to_merge(Box::new(merge.clone()), frozen);
+        let ask = if merge.is_join { Call::ready_to_join } else { Call::ready_to_merge };
+        let call = ask(Box::new(merge.clone()), frozen);
         let asking =
             Members::of(&merge.left).all().into_iter().map(async |node| match node == self.store.node() {
                 true => self.store.is_ready_to_merge(&merge, frozen).await,

@@ -6,7 +6,8 @@
 //! 2. The replicas of a range fit its zone, and are in different areas ([`super::fit::Misfit`]).
 //! 3. A range is led where its zone prefers, and where its requests come from.
 //! 4. No node is overloaded ([`Capacity`]), and ranges reach the targets of a trial ([`super::trials`]).
-//! 5. One node leads the ranges that transactions use together ([`super::groups`]).
+//! 5. The ranges that transactions use together share a Raft group ([`super::raft_groups`]), or at least one node leads
+//!    them ([`super::groups`]).
 //! 6. All nodes lead about the same load.
 //! 7. Small and quiet neighbours are one range. The ranges of one shard stay together.
 //! 8. All nodes store about the same amount of data.
@@ -17,6 +18,7 @@
 
 mod cut_shards;
 mod draft;
+mod joins;
 mod leaders;
 mod merges;
 pub mod rejoin;
@@ -30,7 +32,7 @@ use std::sync::Arc;
 
 use base::{NodeId, RangeId, Span};
 use catalog::zone::Zone;
-use proto::RangeLoad;
+use proto::{RangeDescriptor, RangeLoad};
 use serde::{Deserialize, Serialize};
 
 use super::cost::Cost;
@@ -38,6 +40,7 @@ use super::locality::Locality;
 use super::usage::Usage;
 use crate::settings::{MERGES, REBALANCES};
 use draft::Draft;
+pub(super) use leaders::load;
 pub use targets::Target;
 
 /// PL6: only a trial brings work to a node that would then use more than this share of its cores.
@@ -59,6 +62,7 @@ pub fn plan(view: &View) -> Vec<Move> {
     draft.fit_zones();
     draft.lead_where_preferred();
     draft.approach_targets(view);
+    draft.join_raft_groups(&view.joins);
     let rebalances = view.complete && REBALANCES.get();
     if rebalances {
         draft.gather_groups();
@@ -93,6 +97,10 @@ pub struct View {
     pub is_measured: bool,
     /// Where a trial wants some ranges.
     pub targets: Vec<Target>,
+    /// The Raft groups with several ranges. Each is listed in `ranges` with the keys of its home range.
+    pub raft_groups: BTreeMap<RangeId, RangeDescriptor>,
+    /// The Raft groups that should become one, the most urgent first.
+    pub joins: Vec<(RangeId, RangeId)>,
     /// How many replicas may be planned for a node beyond those that move at once.
     pub queued_max: usize,
 }
@@ -244,6 +252,13 @@ pub enum Change {
         /// The version of its descriptor.
         generation: u64,
     },
+    /// The ranges of another Raft group join that of this one. Since cluster version 8.
+    Join {
+        /// The other group.
+        right: RangeId,
+        /// The version of its descriptor.
+        generation: u64,
+    },
 }
 
 impl std::fmt::Display for Change {
@@ -252,6 +267,7 @@ impl std::fmt::Display for Change {
             Change::Replica { from, to } => write!(f, "move a replica from node {} to node {}", from.0, to.0),
             Change::Leader { to } => write!(f, "move the leadership to node {}", to.0),
             Change::Merge { right, .. } => write!(f, "merge with range {}", right.0),
+            Change::Join { right, .. } => write!(f, "share a Raft group with range {}", right.0),
         }
     }
 }
@@ -285,6 +301,8 @@ pub enum Reason {
     Divided,
     /// A trial has not helped.
     Undo,
+    /// Transactions use two Raft groups together. Since cluster version 8.
+    Join,
 }
 
 impl Reason {
@@ -309,6 +327,7 @@ impl Reason {
             Reason::Full => "a node lacks CPU time that others have",
             Reason::Divided => "most commits write in the range and its neighbours",
             Reason::Undo => "the last change did not raise what the cluster can do",
+            Reason::Join => "transactions use the range together with those of another Raft group",
         }
     }
 }

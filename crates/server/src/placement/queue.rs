@@ -59,7 +59,7 @@ impl MoveQueue {
 fn receiver(step: &Move) -> Option<NodeId> {
     match step.change {
         Change::Replica { to, .. } => Some(to),
-        Change::Leader { .. } | Change::Merge { .. } => None,
+        Change::Leader { .. } | Change::Merge { .. } | Change::Join { .. } => None,
     }
 }
 

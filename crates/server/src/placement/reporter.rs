@@ -171,7 +171,13 @@ mod tests {
 
     fn ranges(count: u64) -> LedRanges {
         let range = |id| {
-            let descriptor = RangeDescriptor { id, span: Span::all(), generation: 1, replicas: Vec::new() };
+            let descriptor = RangeDescriptor {
+                id,
+                span: Span::all(),
+                generation: 1,
+                replicas: Vec::new(),
+                raft_group: None,
+            };
             let range = LedRange { descriptor, bytes: 1_000, load: RangeLoad::default(), mergeable: false };
             (id, (range, RangeCpu::default()))
         };

@@ -13,6 +13,7 @@ use replica::{Members, Store};
 use rpc::Network;
 
 use super::overview::Overview;
+use super::zones::all_zones;
 use super::{Locality, fit};
 
 /// The repairs of other ranges wait while the zones are read.
@@ -36,7 +37,7 @@ pub async fn permit(
     let had = Members::of(range).all();
     // A range that is still on its way home gets no further replica elsewhere either.
     let was_restricted =
-        overview.zones().is_some_and(|zones| zones.zones_in(&range.span).all(Zone::is_restricted));
+        overview.zones().is_some_and(|zones| all_zones(&zones, range).all(Zone::is_restricted));
     let leaving: Vec<NodeId> = next
         .all()
         .into_iter()
@@ -54,7 +55,7 @@ pub async fn permit(
     let zones = reading.await.map_err(|_| "the catalog does not answer".to_owned())??;
     let places: Vec<Locality> =
         leaving.iter().map(|node| Locality::greeted(topology, *node).unwrap_or_default()).collect();
-    let is_refused = zones.zones_in(&range.span).any(|zone| places.iter().any(|at| !fit::admits(zone, at)));
+    let is_refused = all_zones(&zones, range).any(|zone| places.iter().any(|at| !fit::admits(zone, at)));
     if is_refused {
         return Err(format!("{} must stay in its region", range.id));
     }

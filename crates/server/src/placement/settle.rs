@@ -50,6 +50,8 @@ pub enum Step {
     Split(Vec<Key>),
     /// It has made a change.
     Moved,
+    /// The ranges that begin at these keys must leave its Raft group. Since cluster version 8.
+    Leave(Vec<Key>),
 }
 
 /// See [`proto::RangeAdmin::settle`].
@@ -131,6 +133,11 @@ async fn advance(ranges: &Ranges, statuses: &RangeStatuses, range: RangeStatus) 
     match step {
         Step::Settled(span) if span == range.descriptor.span => return Ok(()),
         Step::Settled(_) | Step::Moved => {}
+        Step::Leave(starts) => {
+            for start in &starts {
+                ranges.leave(start).await.map_err(|error| error.to_string())?;
+            }
+        }
         Step::Split(keys) => {
             let mut splits = Vec::new();
             for at in keys.into_iter().rev() {
@@ -155,6 +162,9 @@ impl Mover {
             let zones = self.overview.refresh_zones(network).await?;
             let generation = self.store.descriptor(id).map_or(0, |range| range.generation);
             let (range, _claim) = self.claim(id, generation)?;
+            if range.is_grouped() {
+                return Ok(Step::Leave(range.guests().map(|span| span.start.clone()).collect()));
+            }
             let boundaries = zones.boundaries_in(&range.span);
             if !boundaries.is_empty() {
                 return Ok(Step::Split(boundaries));

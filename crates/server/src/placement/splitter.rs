@@ -125,15 +125,23 @@ impl Splitter {
         self.checked = Some(zones.clone());
         let costliest = self.mind_cpu();
         for (range, load) in if also_idle { self.store.loads() } else { self.store.active_loads() } {
-            let led = self.store.led_range(range)?.filter(|_| !self.unsuitable.contains_key(&range));
-            let Some(RangeDescriptor { span, .. }) = led else { continue };
-            let bytes_max = zones.at(&span).range_max_bytes;
+            let is_due = |led: &RangeDescriptor| led.is_grouped() || !self.unsuitable.contains_key(&range);
+            let led = self.store.led_range(range)?.filter(is_due);
+            let Some(led) = led else { continue };
+            let bytes_max = zones.at(&led.span).range_max_bytes;
+            if led.is_grouped() {
+                // The planner takes a Raft group apart before its ranges are split for their load.
+                self.split_large_ranges(&led, bytes_max).await?;
+                continue;
+            }
+            let span = led.span;
             let rows = system_keys::divisible(&span, self.peers.network().version());
             if rows.is_empty() {
                 continue;
             }
-            if self.store.size(range)? > bytes_max {
-                self.split_by_size(range, rows, bytes_max).await?;
+            let size = self.store.size(range)?;
+            if size > bytes_max {
+                self.split_by_size(range, rows, size, bytes_max).await?;
             } else if self.is_busy(&load) {
                 self.split_by_load(range, &rows, &load).await?;
             } else if costliest == Some(range) {
@@ -149,7 +157,8 @@ impl Splitter {
     }
 
     async fn split_between(&mut self, zones: &ZoneMap) -> Result<(), KvError> {
-        for range in self.store.led_ranges()? {
+        for range in self.store.led_ranges()?.iter().flat_map(RangeDescriptor::each_range).collect::<Vec<_>>()
+        {
             // From the right, so that each of them is a split of this range.
             for at in zones.boundaries_in(&range.span).into_iter().rev() {
                 self.split(range.id, at, "another zone configuration begins".to_owned()).await?;
@@ -184,9 +193,27 @@ impl Splitter {
         SPLITS_BY_LOAD.get() && counts && load.requests > limits.range_load() && !self.peers.live().is_empty()
     }
 
-    async fn split_by_size(&mut self, range: RangeId, rows: Span, bytes_max: u64) -> Result<(), KvError> {
+    async fn split_large_ranges(&mut self, group: &RangeDescriptor, bytes_max: u64) -> Result<(), KvError> {
+        if self.store.size(group.id)? <= bytes_max {
+            return Ok(());
+        }
+        for range in group.each_range().collect::<Vec<_>>() {
+            let size = self.store.size_of(group.id, std::slice::from_ref(&range.span))?;
+            if size > bytes_max && !self.unsuitable.contains_key(&range.range_id()) {
+                self.split_by_size(range.range_id(), range.span, size, bytes_max).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn split_by_size(
+        &mut self,
+        range: RangeId,
+        rows: Span,
+        size: u64,
+        bytes_max: u64,
+    ) -> Result<(), KvError> {
         let middle = self.store.split_key_by_size(range, rows.clone()).await?;
-        let size = self.store.size(range)?;
         let at = middle.and_then(|at| shards::split_by_size(at, &rows, size, bytes_max));
         let Some(at) = at.and_then(|at| system_keys::boundary(&rows, at)) else {
             self.unsuitable.insert(range, Instant::now());

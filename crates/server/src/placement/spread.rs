@@ -38,6 +38,7 @@ pub async fn place(ranges: &RangeStatuses, coordinator: &Coordinator, start: &Ke
         let status = ranges.all(&Span::point(start.clone())).await.map_err(|error| error.to_string())?.pop();
         let (range, leader) = match status {
             Some(RangeStatus { mode: RangeMode::Degraded, .. }) => break,
+            Some(status) if status.descriptor.is_grouped() => break,
             Some(RangeStatus { descriptor, leaseholder: Some(leader), .. })
                 if descriptor.span.start == *start =>
             {
@@ -157,7 +158,13 @@ mod tests {
         let mut counts = ([0; 6], [0; 6]);
         for id in 0..12 {
             let replicas = (0..3).map(|id| ReplicaDescriptor { node: NodeId(id), voter: true }).collect();
-            let mut range = RangeDescriptor { id: RangeId(id), span: Span::all(), replicas, generation: 1 };
+            let mut range = RangeDescriptor {
+                id: RangeId(id),
+                span: Span::all(),
+                replicas,
+                generation: 1,
+                raft_group: None,
+            };
             let mut leader = NodeId(0);
             while let Some(step) = next_move(&range, leader, &nodes, zone) {
                 leader = step.via.unwrap_or(leader);
@@ -167,7 +174,7 @@ mod tests {
                         range.replicas.iter_mut().find(|replica| replica.node == from).unwrap().node = to;
                     }
                     Change::Leader { to } => leader = to,
-                    Change::Merge { .. } => panic!("nothing is merged"),
+                    Change::Merge { .. } | Change::Join { .. } => panic!("nothing is merged"),
                 }
             }
             range.voters().for_each(|voter| counts.0[voter.0 as usize] += 1);

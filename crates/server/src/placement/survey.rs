@@ -234,8 +234,10 @@ impl Survey {
                 bytes: *bytes,
                 load,
                 zone,
-                quiet: quiet_since.elapsed() >= limits.merge_after && zones.boundary_in(&span).is_none(),
-                mergeable: *mergeable,
+                quiet: quiet_since.elapsed() >= limits.merge_after
+                    && zones.boundary_in(&span).is_none()
+                    && !descriptor.is_grouped(),
+                mergeable: *mergeable && !descriptor.is_grouped(),
                 group: None,
                 cost: None,
                 moved_recently: history.transferred.contains_key(&descriptor.id),
@@ -243,13 +245,18 @@ impl Survey {
             };
             measured.insert(descriptor.id, *cpu);
             view.ranges.insert(descriptor.id, range);
+            match descriptor.is_grouped() {
+                true => view.raft_groups.insert(descriptor.id, descriptor.clone()),
+                false => view.raft_groups.remove(&descriptor.id),
+            };
         }
         if self.is_measured {
             cost::assign(&mut view, &measured);
             let hot = view.ranges.iter().filter(|(_, range)| range.cost().is_hot);
             history.quiet_since.extend(hot.map(|(id, _)| (*id, Instant::now())));
         }
-        view.complete = covers_all(view.ranges.values().map(|range| &range.span).collect());
+        let guests = view.raft_groups.values().flat_map(proto::RangeDescriptor::guests);
+        view.complete = covers_all(view.ranges.values().map(|range| &range.span).chain(guests).collect());
         if view.complete {
             history.quiet_since.retain(|range, _| view.ranges.contains_key(range));
         }

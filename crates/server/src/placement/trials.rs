@@ -126,13 +126,17 @@ impl Trials {
         self.needed = None;
     }
 
-    /// PL5: the ranges for which a trial has failed under this load, with these nodes.
+    /// PL5: the ranges for which a trial has failed under this load, with these nodes. Also those that share a Raft group:
+    /// it is taken apart first.
     pub fn barred(&self, view: &View) -> BTreeSet<RangeId> {
         let is_same = |then: Measurement| {
             then.nodes == view.usages().count() && is_within(then.commits, commits(view), SAME_LOAD_WITHIN)
         };
         let failed = self.results.iter().filter(|result| result.failed_under.is_some_and(is_same));
-        failed.flat_map(|result| view.ranges_of(&result.targets)).collect()
+        failed
+            .flat_map(|result| view.ranges_of(&result.targets))
+            .chain(view.raft_groups.keys().copied())
+            .collect()
     }
 
     /// Begins a trial, if one is expected to help. Only ranges with `profiles` are split.

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::zone::ZoneMap;
+use catalog::zone::{Zone, ZoneMap};
+use proto::RangeDescriptor;
 use rpc::Network;
 use tokio_util::sync::CancellationToken;
 
@@ -11,6 +12,18 @@ use super::overview::Overview;
 
 /// Interval between two reads of the catalog.
 const READ_EVERY: Duration = Duration::from_secs(2);
+
+/// The zone of all keys of a Raft group, unless they have several.
+pub fn only_zone<'z>(zones: &'z ZoneMap, range: &RangeDescriptor) -> Option<&'z Zone> {
+    let zone = &**zones.at(&range.span);
+    let is_within = |span| zones.boundary_in(span).is_none() && **zones.at(span) == *zone;
+    range.guests().chain([range.home()]).all(is_within).then_some(zone)
+}
+
+/// The zones of the keys of a Raft group. One may be listed several times.
+pub fn all_zones<'z>(zones: &'z ZoneMap, range: &'z RangeDescriptor) -> impl Iterator<Item = &'z Zone> {
+    range.spans().iter().flat_map(|span| zones.zones_in(span))
+}
 
 /// Reads the zones from the catalog. Cheap to clone.
 #[derive(Clone)]

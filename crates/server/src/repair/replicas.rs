@@ -49,7 +49,7 @@ impl Repair {
         let (mut ranges, mut reports, mut attempts) = (list().await?, Vec::new(), 1);
         let network = self.ranges.peers.network();
         while from < Key::MAX && (reports.is_empty() || begun.elapsed() < ANSWER_EVERY) {
-            let report = self.check_range_with(&from, &ranges).await;
+            let report = self.check_range_with(&from, &ranges, &reports).await;
             let may_answer =
                 |replica: &ReplicaReport| replica.checksum.is_err() && network.is_live(replica.node);
             let may_improve = report.index.is_err() || report.replicas.iter().any(may_answer);
@@ -64,8 +64,14 @@ impl Repair {
         Ok(reports)
     }
 
-    /// Has the range with this key checked by its leaseholder. The span of the report contains the key.
-    async fn check_range_with(&self, key: &Key, ranges: &[RangeStatus]) -> RangeReport {
+    /// Has the range with this key checked by its leaseholder. The span of the report contains the key. One check covers
+    /// all ranges of a Raft group, so an `earlier` report may do.
+    async fn check_range_with(
+        &self,
+        key: &Key,
+        ranges: &[RangeStatus],
+        earlier: &[RangeReport],
+    ) -> RangeReport {
         let failed =
             |range, span, why: String| RangeReport { range, span, index: Err(why), replicas: Vec::new() };
         let (before, after) =
@@ -76,6 +82,14 @@ impl Repair {
             return failed(RangeId(0), Span::new(key.clone(), end), "no live node has these keys".to_owned());
         };
         let range = status.descriptor.id;
+        let is_grouped = status.descriptor.is_grouped();
+        let of_range = |report| RangeReport {
+            span: Span::new(key.clone(), status.descriptor.span.end.clone()),
+            ..report
+        };
+        if let Some(report) = earlier.iter().find(|report| is_grouped && report.range == range) {
+            return of_range(report.clone());
+        }
         let checked = match status.leaseholder {
             None => Err("it has no leaseholder".to_owned()),
             Some(node) if node == self.ranges.store.node() => self.check_range(range, Pace::Requested).await,
@@ -85,6 +99,16 @@ impl Repair {
             }
         };
         match checked {
+            Ok(report) if is_grouped => {
+                let now = self.ranges.all(&Span::point(key.clone())).await.unwrap_or_default();
+                let is_unchanged = now.iter().any(|now| now.descriptor == status.descriptor);
+                match is_unchanged || report.verdict() == Verdict::Inconsistent {
+                    true => of_range(report),
+                    false => {
+                        failed(range, status.descriptor.span.clone(), "its Raft group has changed".to_owned())
+                    }
+                }
+            }
             Ok(report)
                 if report.span.contains(key.as_bytes()) || report.verdict() == Verdict::Inconsistent =>
             {

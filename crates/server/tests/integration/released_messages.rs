@@ -51,6 +51,7 @@ fn calls_of_version_4_keep_their_bytes() {
         "ExportShards",
         "Load",
         "PassLocks",
+        "Leave",
     ]);
     recorded.has_variants::<Response>(&[
         "Duplicate",
@@ -109,7 +110,7 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<Answer>(recorded, "answer");
 
     // As for version 4, a later variant is listed here once its sender checks the cluster version.
-    recorded.has_variants::<proto::Request>(&["ExportShards", "Load", "PassLocks"]);
+    recorded.has_variants::<proto::Request>(&["ExportShards", "Load", "PassLocks", "Leave"]);
     recorded.has_variants::<Response>(&["Duplicate"]);
     recorded.has_variants::<KvError>(&[]);
     recorded.has_variants::<table_locks::Message>(&[]);
@@ -146,7 +147,7 @@ fn calls_of_version_7_keep_their_bytes() {
     // The enums that are new in this version. A later variant is listed here once its sender checks the cluster version.
     recorded.has_variants::<proto::ExistingKeys>(&[]);
     recorded.has_variants::<server::cluster::range_lookup::Lookup>(&[]);
-    recorded.has_variants::<server::placement::settle::Step>(&[]);
+    recorded.has_variants::<server::placement::settle::Step>(&["Leave"]);
     recorded.has_variants::<exec::running_ids::IdStatus>(&[]);
 }
 

@@ -89,9 +89,11 @@ fn compare(disks: &Disks<'_>, ignored: &BTreeSet<TxnId>) -> Result<(), String> {
 fn contents(snapshot: &dyn Snapshot, range: &RangeDescriptor) -> storage::Result<Vec<(Bytes, Bytes)>> {
     let (start, end) = keys::range_span(range.id);
     let mut spans = vec![(Space::Local, start, end)];
-    let (start, end) = keys::mvcc_span(&range.span);
-    spans.push((Space::Mvcc, start, end));
-    spans.extend(keys::local_spans(&range.span).map(|(start, end)| (Space::Local, start, end)));
+    for span in range.spans() {
+        let (start, end) = keys::mvcc_span(span);
+        spans.push((Space::Mvcc, start, end));
+        spans.extend(keys::local_spans(span).map(|(start, end)| (Space::Local, start, end)));
+    }
     let private = [RangeState::Replication, RangeState::Overtaken, RangeState::Quarantined];
     let private = private.map(|state| keys::range_state_key(range.id, state));
     let mut found = Vec::new();

@@ -11,7 +11,8 @@ use super::{Disks, newest};
 /// # Errors
 /// The first key that belongs to no range or to two.
 pub fn tiling(disks: &Disks<'_>) -> Result<(), String> {
-    let mut ranges: Vec<RangeDescriptor> = newest(disks)?.into_values().collect();
+    let mut ranges: Vec<RangeDescriptor> =
+        newest(disks)?.values().flat_map(RangeDescriptor::each_range).collect();
     ranges.sort_by(|a, b| a.span.start.cmp(&b.span.start));
     let all = Span::all();
     let mut at: Key = all.start;

@@ -928,12 +928,17 @@ impl Machine {
         }
         let sent: Vec<&Part> = self.parts_with_intents(self.next_part).collect();
         let (mut spans, mut joined_bytes) = (Vec::<(Piece, Vec<Span>)>::new(), u64::MAX);
+        let mut interval = 0;
         for part in &sent {
             let is_wide = self.plan.form == Form::Open && part.listed.is_empty();
+            let follows = std::mem::replace(&mut interval, part.interval) == part.interval;
             joined_bytes = joined_bytes.saturating_add(part.bytes);
             match spans.last_mut() {
                 Some((piece, joined))
-                    if is_wide && *piece == part.piece && joined_bytes <= RESOLUTION_BYTES.get() =>
+                    if is_wide
+                        && follows
+                        && *piece == part.piece
+                        && joined_bytes <= RESOLUTION_BYTES.get() =>
                 {
                     joined[0].end = part.last.next();
                 }

@@ -75,6 +75,8 @@ pub struct Plan {
 pub struct Part {
     /// The piece that they lie in.
     pub piece: Piece,
+    /// The interval of that piece in which they begin.
+    pub interval: usize,
     /// First write key.
     pub first: Key,
     /// Last write key.

@@ -12,7 +12,7 @@ use base::{Key, Span, Timestamp, round_trips};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use proto::{
-    BoxFuture, CommitRequest, Intent, KvError, Piece, PrepareRequest, RecordRequest, Request, Response,
+    BoxFuture, CommitRequest, Intent, KvError, Place, PrepareRequest, RecordRequest, Request, Response,
     TxnRecord, ValidateRequest, Validation, Write,
 };
 use tokio::sync::oneshot;
@@ -568,9 +568,9 @@ async fn plan(
             None => more = false,
         }
         if keys.len() == PLAN_KEYS.get() || (!more && !keys.is_empty()) {
-            let found = pieces(coordinator, &keys, fresh).await?;
-            for ((key, bytes), piece) in keys.drain(..).zip(sizes.drain(..)).zip(found) {
-                planner.add(key, bytes, piece);
+            let found = places(coordinator, &keys, fresh).await?;
+            for ((key, bytes), place) in keys.drain(..).zip(sizes.drain(..)).zip(found) {
+                planner.add(key, bytes, place);
             }
             if more {
                 admission::yield_point().await;
@@ -639,21 +639,33 @@ struct Planner {
 }
 
 impl Planner {
-    fn add(&mut self, key: Key, bytes: u64, piece: Piece) {
+    fn add(&mut self, key: Key, bytes: u64, Place { piece, interval }: Place) {
         self.has_global_rows |= datum::regions::is_global(key.as_bytes());
         self.keys += 1;
         self.part_keys += 1;
         self.bytes += bytes;
         let has_room = self.part_keys <= self.keys_max;
+        let size = |key: &Key| key.as_bytes().len() as u64 + WRITE_BYTES;
+        let fits = |part: &Part| {
+            // A part without a list is resolved as one span, which should not contain the ranges of other pieces.
+            let stays_listed = || {
+                (!part.listed.is_empty() || part.first == part.last)
+                    && self.listed_bytes + size(&part.last) <= LISTED_BYTES_MAX.get()
+                    && part.bytes + bytes <= LISTED_PART_BYTES_MAX.get()
+            };
+            part.piece == piece
+                && part.bytes + bytes <= self.bytes_max
+                && (interval == part.interval || stays_listed())
+        };
+        let joins = has_room && self.parts.last().is_some_and(fits);
         match self.parts.last_mut() {
-            Some(part) if has_room && part.piece == piece && part.bytes + bytes <= self.bytes_max => {
+            Some(part) if joins => {
                 part.bytes += bytes;
                 let previous = std::mem::replace(&mut part.last, key);
                 // A list that was given up must not begin again: it would lack keys.
                 if part.listed.is_empty() && previous != part.first {
                     return;
                 }
-                let size = |key: &Key| key.as_bytes().len() as u64 + WRITE_BYTES;
                 self.listed_bytes += size(&previous);
                 part.listed.push(previous);
                 if self.listed_bytes > LISTED_BYTES_MAX.get() || part.bytes > LISTED_PART_BYTES_MAX.get() {
@@ -669,7 +681,15 @@ impl Planner {
                     full.last = Key::from(full.last.as_bytes());
                 }
                 let (listed, reads) = Default::default();
-                self.parts.push(Part { piece, first: key.clone(), last: key, listed, bytes, reads });
+                self.parts.push(Part {
+                    piece,
+                    interval,
+                    first: key.clone(),
+                    last: key,
+                    listed,
+                    bytes,
+                    reads,
+                });
             }
         }
     }
@@ -690,15 +710,14 @@ async fn place_reads(
         let mut keys = Vec::with_capacity(chunk.len() * 2);
         for span in chunk {
             keys.push(span.start.clone());
-            // Pieces are intervals: if both ends lie in the same piece, so does everything between them. No piece
-            // lies beyond the last key.
+            // If both ends have the same place, so has everything between them. No piece lies beyond the last key.
             let end = if span.is_point() || span.end >= Key::MAX { &span.start } else { &span.end };
             keys.push(end.clone());
         }
-        let found = pieces(coordinator, &keys, fresh).await?;
+        let found = places(coordinator, &keys, fresh).await?;
         for (span, ends) in chunk.iter().zip(found.chunks(2)) {
             let within = match ends {
-                [a, b] if a == b && span.end < Key::MAX => Some(*a),
+                [a, b] if a == b && span.end < Key::MAX => Some(a.piece),
                 _ => None,
             };
             let within = within.filter(|_| long.iter().all(|long| long.intersect(span).is_none()));
@@ -712,11 +731,11 @@ async fn place_reads(
     Ok(())
 }
 
-async fn pieces(coordinator: &Coordinator, keys: &[Key], fresh: bool) -> Result<Vec<Piece>, Error> {
+async fn places(coordinator: &Coordinator, keys: &[Key], fresh: bool) -> Result<Vec<Place>, Error> {
     let started = tokio::time::Instant::now();
     let mut tries = 0;
     loop {
-        match coordinator.partition.pieces(keys, fresh).await {
+        match coordinator.partition.places(keys, fresh).await {
             Ok(found) if found.len() == keys.len() => return Ok(found),
             Ok(_) => return Err(crate::read::unexpected("partition query")),
             // Nothing was sent yet, so whatever is wrong, the commit has not happened.

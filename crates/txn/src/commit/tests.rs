@@ -40,7 +40,7 @@ fn inputs(form: Form, parts: usize, window_bytes_max: u64) -> (Setup, Plan) {
     let part = |i: usize| {
         let key = Key::from(vec![i as u8]);
         let (listed, reads) = Default::default();
-        Part { piece: Piece(i as u64), first: key.clone(), last: key, listed, bytes: 10, reads }
+        Part { piece: Piece(i as u64), interval: 0, first: key.clone(), last: key, listed, bytes: 10, reads }
     };
     let parts = (0..parts).map(part).collect();
     (setup, Plan { form, parts, elsewhere: Vec::new(), reads: false })

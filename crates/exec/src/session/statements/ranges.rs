@@ -23,7 +23,7 @@ use crate::session::Session;
 
 const SPLIT_COLUMNS: [(&str, Type); 2] = [("key", Type::Bytea), ("pretty", Type::Text)];
 const ZONE_COLUMNS: [(&str, Type); 2] = [("target", Type::Text), ("raw_config_sql", Type::Text)];
-const RANGE_COLUMNS: [(&str, Type); 13] = [
+const RANGE_COLUMNS: [(&str, Type); 14] = [
     ("range_id", Type::Int8),
     ("start_key", Type::Text),
     ("end_key", Type::Text),
@@ -37,6 +37,7 @@ const RANGE_COLUMNS: [(&str, Type); 13] = [
     ("replica_localities", Type::Text),
     ("not_split", Type::Text),
     ("non_voters", Type::Text),
+    ("raft_group", Type::Int8),
 ];
 /// How many of them are shown without WITH DETAILS. Programs rely on this number.
 const PLAIN_RANGE_COLUMNS: usize = 12;
@@ -205,7 +206,7 @@ impl Session {
         for span in of.map_or_else(|| vec![Span::all()], spans_of) {
             ranges.extend(self.node.ranges.statuses(&span).await.map_err(|error| from_kv(&error))?);
         }
-        ranges.dedup_by_key(|range| range.descriptor.id);
+        ranges.dedup_by_key(|range| range.descriptor.range_id());
         if let Some((first, others)) = cut_shards(&ranges).split_first() {
             let first = pretty(first, &catalog, &state.session.format);
             let message = match others.len() {
@@ -238,7 +239,7 @@ impl Session {
             let is_known = range.localities.iter().any(|locality| !locality.is_empty());
             let localities = is_known.then(|| Datum::text(format!("{{{}}}", range.localities.join(";"))));
             let row = [
-                int8(range.descriptor.id.0),
+                int8(range.descriptor.range_id().0),
                 show(&range.descriptor.span.start),
                 show(&range.descriptor.span.end),
                 Datum::text(format!("{{{}}}", replicas.join(","))),
@@ -255,6 +256,7 @@ impl Session {
                     .and_then(|load| load.not_split.as_deref())
                     .map_or(Datum::Null, Datum::text),
                 Datum::text(format!("{{{}}}", non_voters.join(","))),
+                int8(range.descriptor.id.0),
             ];
             rows.push(row.into_iter().take(width));
         }

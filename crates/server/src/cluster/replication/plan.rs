@@ -196,7 +196,7 @@ mod tests {
 
     fn range(voters: &[u64]) -> RangeDescriptor {
         let replicas = voters.iter().map(|n| ReplicaDescriptor { node: NodeId(*n), voter: true }).collect();
-        RangeDescriptor { id: RangeId(1), span: Span::all(), replicas, generation: 1 }
+        RangeDescriptor { id: RangeId(1), span: Span::all(), replicas, generation: 1, raft_group: None }
     }
 
     /// One node per character: `+` is live, `~` is live but unfit, `>` is live and leaving, `-` is silent, `x` is lost.
@@ -346,8 +346,13 @@ mod tests {
     #[test]
     fn an_interrupted_removal_of_a_broken_replica_is_finished_before_it_is_added_again() {
         let replicas = (1..=3).map(|n| proto::ReplicaDescriptor { node: NodeId(n), voter: n != 1 }).collect();
-        let range =
-            RangeDescriptor { id: base::RangeId(1), span: base::Span::all(), replicas, generation: 1 };
+        let range = RangeDescriptor {
+            id: base::RangeId(1),
+            span: base::Span::all(),
+            replicas,
+            generation: 1,
+            raft_group: None,
+        };
         let nodes =
             [1, 2, 3].map(|n| NodeCondition { node: NodeId(n), live: true, ..NodeCondition::default() });
         let planned = super::plan(&range, NodeId(2), None, &nodes, &[NodeId(1)].into());

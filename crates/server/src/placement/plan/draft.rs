@@ -81,7 +81,7 @@ impl<'v> Draft<'v> {
         match step.change {
             Change::Replica { to, .. } => *self.arriving.entry(to).or_default() += 1,
             Change::Leader { .. } => self.transfers += 1,
-            Change::Merge { right, .. } => {
+            Change::Merge { right, .. } | Change::Join { right, .. } => {
                 self.merges += 1;
                 self.free.remove(&right);
             }
@@ -107,7 +107,7 @@ impl<'v> Draft<'v> {
                 }
             }
             Change::Leader { to } => range.leader = to,
-            Change::Merge { .. } => {}
+            Change::Merge { .. } | Change::Join { .. } => {}
         }
         for node in &range.voters {
             *self.used.entry(*node).or_default() += range.cost_at(*node);

@@ -18,7 +18,7 @@ pub(super) fn must_stay(range: &RangeView) -> bool {
 }
 
 /// What a range counts for the load of its leaseholder.
-pub(super) fn load(range: &RangeView) -> f64 {
+pub(in crate::placement) fn load(range: &RangeView) -> f64 {
     match range.cost {
         Some(cost) => cost.lead,
         None if range.is_busy() => range.load.requests,

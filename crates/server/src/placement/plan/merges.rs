@@ -40,17 +40,27 @@ impl Draft<'_> {
                 rest = &rest[1..];
             }
         }
+        self.unite(&pairs, Reason::Small, Draft::next_step);
+    }
+
+    /// Plans the next step for some of these pairs, and keeps all of them where they are.
+    pub(super) fn unite(
+        &mut self,
+        pairs: &[(RangeId, RangeId)],
+        reason: Reason,
+        next_step: fn(&Self, RangeId, RangeId) -> Option<(RangeId, Change)>,
+    ) {
         let mut prepared = 0;
-        for (left, right) in pairs {
-            let Some((id, change)) = self.next_step(left, right) else { continue };
+        for &(left, right) in pairs {
+            let Some((id, change)) = next_step(self, left, right) else { continue };
             let can_begin = match change {
                 Change::Replica { to, .. } => self.has_room(to),
                 Change::Leader { .. } => self.can_transfer(),
-                Change::Merge { .. } => self.merges < MERGES_MAX,
+                Change::Merge { .. } | Change::Join { .. } => self.merges < MERGES_MAX,
             };
             if can_begin && prepared < PAIRS_MAX && self.free.contains(&left) && self.free.contains(&right) {
                 prepared += 1;
-                self.add(id, change, Reason::Small);
+                self.add(id, change, reason);
             }
             // Later goals would take them apart again.
             self.free.remove(&left);
@@ -83,10 +93,15 @@ impl Draft<'_> {
                 false => (id, Change::Leader { to: other.leader }),
             });
         }
+        Some((id, self.replica_towards(range, other)?))
+    }
+
+    /// The move of a voter after which a range shares more nodes with another one.
+    pub(super) fn replica_towards(&self, range: &RangeView, other: &RangeView) -> Option<Change> {
         let targets = || other.voters.difference(&range.voters).filter(|to| !self.is_leaving(**to));
         let moves = range.voters.difference(&other.voters).flat_map(|from| targets().map(|to| (*from, *to)));
         let harmless = moves.filter(|moved| self.misfit(range, Some(*moved)) <= self.misfit(range, None));
         let (from, to) = harmless.min_by_key(|(from, _)| *from == range.leader)?;
-        Some((id, Change::Replica { from, to }))
+        Some(Change::Replica { from, to })
     }
 }

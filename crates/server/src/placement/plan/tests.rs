@@ -9,6 +9,7 @@ use crate::placement::fit::{Misfit, zone};
 
 mod closed_loop;
 mod cut_shards;
+mod raft_groups;
 mod together;
 
 const MIB: u64 = 1 << 20;
@@ -82,7 +83,7 @@ fn execute(view: &mut View, step: &Move) {
             assert!(range.voters.contains(&to) && range.leader != to, "{step:?}");
             range.leader = to;
         }
-        Change::Merge { .. } => range.generation += 1,
+        Change::Merge { .. } | Change::Join { .. } => range.generation += 1,
     }
 }
 

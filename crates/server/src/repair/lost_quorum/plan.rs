@@ -10,8 +10,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Key, NodeId, RangeId, Span};
-use proto::{RangeDescriptor, ReplicaDescriptor};
-use replica::lost_quorum::{Orders, Survivor};
+use proto::{RangeDescriptor, ReplicaDescriptor, SpanSet};
+use replica::lost_quorum::{Orders, Survivor, ended_groups, sort_out};
 
 use super::Assignment;
 
@@ -45,8 +45,8 @@ pub struct KeptRange {
     pub node: NodeId,
     /// Its replica.
     pub replica: Survivor,
-    /// The keys that it keeps.
-    pub span: Span,
+    /// Its Raft group with the keys that it keeps.
+    pub range: RangeDescriptor,
     /// The other surviving replicas.
     pub others: Vec<(NodeId, Survivor)>,
 }
@@ -85,23 +85,19 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
         generation: all().map(|range| range.generation).max().unwrap_or(0) + 1,
         next_range: RangeId(all().map(|range| range.id.0).max().unwrap_or(0) + RANGE_IDS_SKIPPED),
     };
-    let ranges = choose(survivors);
-    if ranges.first().is_none_or(|first| first.descriptor.span.start > Key::MIN) {
+    let (ranges, ended) = choose(survivors);
+    let parts = sort_out(ranges.iter().map(|range| range.descriptor).chain(ended.iter().copied())).0;
+    let parts: Vec<_> =
+        parts.into_iter().filter(|part| ended.iter().all(|range| range.id != part.id)).collect();
+    if parts.first().is_none_or(|first| first.span.start > Key::MIN) {
         return Err(NO_SYSTEM_KEYS.to_owned());
     }
     // A range keeps its first key as long as it exists, so each of these keys is still a boundary.
-    let ends = ranges.iter().skip(1).map(|next| next.descriptor.span.start.clone()).chain([Key::MAX]);
-    for (range, next) in ranges.iter().zip(ends) {
-        let end = range.descriptor.span.end.clone().min(next.clone());
-        match range.chosen {
-            None => plan.untouched += 1,
-            Some((node, replica)) => {
-                let others = range.replicas.iter().filter(|(other, _)| *other != node);
-                let others = others.map(|(other, replica)| (*other, (*replica).clone())).collect();
-                let span = Span::new(range.descriptor.span.start.clone(), end.clone());
-                plan.kept.push(KeptRange { node, replica: replica.clone(), span, others });
-            }
-        }
+    let ends = parts.iter().skip(1).map(|next| next.span.start.clone()).chain([Key::MAX]);
+    let mut keys: BTreeMap<RangeId, Vec<Span>> = BTreeMap::new();
+    for (part, next) in parts.iter().zip(ends) {
+        let end = part.span.end.clone().min(next.clone());
+        keys.entry(part.id).or_default().push(Span::new(part.span.start.clone(), end.clone()));
         if end < next {
             let span = Span::new(end, next);
             if !crate::system_keys::may_be_lost(&span) {
@@ -117,52 +113,58 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
             plan.next_range.0 += 1;
         }
     }
+    for range in &ranges {
+        let Some((node, replica)) = range.chosen else {
+            plan.untouched += 1;
+            continue;
+        };
+        let others = range.replicas.iter().filter(|(other, _)| *other != node);
+        let others = others.map(|(other, replica)| (*other, (*replica).clone())).collect();
+        let keys = SpanSet::new(keys.remove(&range.descriptor.id).unwrap_or_default());
+        let kept = range.descriptor.within(&keys);
+        plan.kept.extend(kept.map(|range| KeptRange { node, replica: replica.clone(), range, others }));
+    }
     Ok(plan)
 }
 
-/// The ranges with survivors, in key order.
-fn choose(survivors: &Survivors) -> Vec<SurvivingRange<'_>> {
-    let mut by_range: BTreeMap<(&Key, RangeId), Replicas<'_>> = BTreeMap::new();
+/// The Raft groups with survivors, in key order, and those that have ended.
+fn choose(survivors: &Survivors) -> (Vec<SurvivingRange<'_>>, Vec<&RangeDescriptor>) {
+    let mut by_range: BTreeMap<RangeId, Replicas<'_>> = BTreeMap::new();
     for (node, replicas) in survivors {
         for replica in replicas {
-            by_range
-                .entry((&replica.applied.span.start, replica.applied.id))
-                .or_default()
-                .push((*node, replica));
+            by_range.entry(replica.applied.id).or_default().push((*node, replica));
         }
     }
-    let (mut ranges, mut kept_at) = (Vec::<SurvivingRange<'_>>::new(), BTreeMap::new());
-    let mut by_range: Vec<_> = by_range.into_iter().collect();
-    by_range.sort_by_key(|((start, _), replicas)| {
-        (*start, Reverse(replicas.iter().map(|(_, replica)| replica.applied.generation).max()))
-    });
-    // The earlier ranges that reach the present key.
-    let mut reaching: Vec<&RangeDescriptor> = Vec::new();
-    for ((start, id), mut replicas) in by_range {
-        // A split that is only in a log counts if the plan applies this log. The parent has come first.
-        replicas
-            .retain(|(node, replica)| replica.parent.is_none_or(|parent| kept_at.get(&parent) == Some(node)));
-        let rank = |(node, replica): &(NodeId, &Survivor)| {
-            (!replica.quarantined, replica.last, replica.applied_index, Reverse(*node))
-        };
-        let newest =
-            replicas.iter().map(|(_, replica)| &replica.applied).max_by_key(|range| range.generation);
-        let (Some(best), Some(newest)) = (replicas.iter().copied().max_by_key(rank), newest) else {
-            continue;
-        };
-        let chosen = (!can_elect(&replicas)).then_some(best);
-        let descriptor = chosen.map_or(newest, |(_, replica)| &replica.descriptor);
-        // A parent from before the split is older than its child. A newer range with this key has replaced this one.
-        reaching.retain(|earlier| earlier.span.end > *start);
-        let has_ended = reaching.iter().any(|earlier| earlier.generation > descriptor.generation);
-        reaching.push(descriptor);
-        if has_ended {
-            continue;
+    // A split that is only in a log counts if the plan applies this log. Each round finds the children of the last one.
+    let (mut kept_at, mut rounds) = (BTreeMap::new(), 0);
+    loop {
+        let all: Vec<_> =
+            by_range.values().filter_map(|replicas| surviving(replicas.clone(), &kept_at)).collect();
+        let ended = ended_groups(all.iter().map(|range| range.descriptor));
+        let (ended, mut ranges): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|it| ended.contains(&it.descriptor.id));
+        let now = ranges.iter().filter_map(|range| Some((range.descriptor.id, range.chosen?.0))).collect();
+        if now == kept_at || rounds > by_range.len() {
+            ranges.sort_by_key(|range| &range.descriptor.span.start);
+            return (ranges, ended.iter().map(|range| range.descriptor).collect());
         }
-        kept_at.extend(chosen.map(|(node, _)| (id, node)));
-        ranges.push(SurvivingRange { descriptor, replicas, chosen });
+        (kept_at, rounds) = (now, rounds + 1);
     }
-    ranges
+}
+
+/// How a Raft group continues, if the others are kept on these nodes.
+fn surviving<'a>(
+    mut replicas: Replicas<'a>,
+    kept_at: &BTreeMap<RangeId, NodeId>,
+) -> Option<SurvivingRange<'a>> {
+    replicas.retain(|(node, replica)| replica.parent.is_none_or(|parent| kept_at.get(&parent) == Some(node)));
+    let rank = |(node, replica): &(NodeId, &Survivor)| {
+        (!replica.quarantined, replica.last, replica.applied_index, Reverse(*node))
+    };
+    let newest = replicas.iter().map(|(_, replica)| &replica.applied).max_by_key(|range| range.generation)?;
+    let chosen = replicas.iter().copied().max_by_key(rank).filter(|_| !can_elect(&replicas));
+    let descriptor = chosen.map_or(newest, |(_, replica)| &replica.descriptor);
+    Some(SurvivingRange { descriptor, replicas, chosen })
 }
 
 /// Whether one of these replicas can get the votes of a majority of each set of voters that it knows.
@@ -182,7 +184,7 @@ fn free_node(survivors: &Survivors, ranges: &[SurvivingRange<'_>], span: &Span) 
         ranges.iter().any(|range| range.descriptor.id == id && range.chosen.is_some_and(|(at, _)| at == node))
     };
     let is_free = |node: NodeId, replicas: &[Survivor]| {
-        let overlapping = replicas.iter().filter(|replica| replica.applied.span.overlaps(span));
+        let overlapping = replicas.iter().filter(|replica| replica.applied.overlaps(span));
         overlapping.into_iter().all(|replica| is_kept(node, replica.applied.id))
     };
     survivors.iter().find(|(node, replicas)| is_free(**node, replicas)).map(|(node, _)| *node)
@@ -198,9 +200,11 @@ impl Plan {
     pub fn is_like(&self, other: &Plan) -> bool {
         let outline = |plan: &Plan| {
             let kept =
-                plan.kept.iter().map(|kept| (Some(kept.replica.applied.id), kept.node, kept.span.clone()));
-            kept.chain(plan.empty.iter().map(|empty| (None, empty.node, empty.span.clone())))
-                .collect::<Vec<_>>()
+                plan.kept.iter().map(|kept| (Some(kept.replica.applied.id), kept.node, kept.range.key_set()));
+            kept.chain(
+                plan.empty.iter().map(|empty| (None, empty.node, SpanSet::new(vec![empty.span.clone()]))),
+            )
+            .collect::<Vec<_>>()
         };
         outline(self) == outline(other)
     }
@@ -212,17 +216,23 @@ impl Plan {
             span: span.clone(),
             replicas: vec![ReplicaDescriptor { node, voter: true }],
             generation: self.generation,
+            raft_group: None,
         };
-        let keep = self.kept.iter().filter(|kept| kept.node == node);
+        let mut keep: Vec<&KeptRange> = self.kept.iter().filter(|kept| kept.node == node).collect();
+        keep.sort_by_key(|kept| kept.replica.parent.map(|_| kept.replica.applied.generation));
+        let with_guests = |KeptRange { range, .. }: &KeptRange| RangeDescriptor {
+            raft_group: range.raft_group.clone(),
+            ..alone(range.id, &range.span)
+        };
         let create = self.empty.iter().filter(|empty| empty.node == node);
         let discard = self.kept.iter().filter(|kept| kept.others.iter().any(|(other, _)| *other == node));
         let orders = Orders {
-            keep: keep.map(|kept| alone(kept.replica.applied.id, &kept.span)).collect(),
+            keep: keep.into_iter().map(with_guests).collect(),
             create: create.map(|empty| alone(empty.range, &empty.span)).collect(),
             discard: discard.map(|kept| kept.replica.applied.id).collect(),
         };
         let id_counter = exec::next_id_key();
-        let has_id_counter = self.kept.iter().any(|kept| kept.span.contains(id_counter.as_bytes()));
+        let has_id_counter = self.kept.iter().any(|kept| kept.range.has_key(&id_counter));
         Assignment {
             cluster,
             lost: lost.to_vec(),

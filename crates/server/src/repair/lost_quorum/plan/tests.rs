@@ -7,7 +7,8 @@ fn replica(id: u64, keys: &str, voters: &str, (term, index): (u64, u64)) -> Surv
     let key = |at: usize, end| if &keys[at..=at] == "_" { end } else { Key::from(&keys.as_bytes()[at..=at]) };
     let set = |digits: &str| digits.bytes().map(|digit| NodeId(u64::from(digit - b'0'))).collect();
     let span = Span::new(key(0, Key::MIN), key(1, Key::MAX));
-    let descriptor = RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: index };
+    let descriptor =
+        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: index, raft_group: None };
     Survivor {
         applied: descriptor.clone(),
         applied_index: index,
@@ -100,6 +101,24 @@ fn a_range_whose_first_key_belongs_to_a_newer_one_has_ended() {
     assert_eq!(planned([vec![replica(1, "__", "189", (1, 8))], old()]).unwrap(), ["keep 1 __", ""]);
     let again = vec![replica(1, "_m", "189", (1, 8)), replica(3, "m_", "189", (1, 8))];
     assert_eq!(planned([again, old()]).unwrap(), ["keep 1 _m, keep 3 m_", ""]);
+}
+
+#[test]
+fn a_raft_group_keeps_the_ranges_that_no_newer_one_has() {
+    let first = || replica(1, "_c", "189", (1, 1));
+    let mut group = replica(2, "mp", "189", (1, 3));
+    for guest in [replica(3, "cm", "", (0, 0)), replica(4, "p_", "", (0, 0))] {
+        group.descriptor = group.descriptor.joined(&guest.descriptor);
+    }
+    group.applied = group.descriptor.clone();
+    let kept = |others: Vec<Survivor>| -> Vec<(u64, Vec<u64>)> {
+        let plan = plan(&[(NodeId(1), vec![first(), group.clone()]), (NodeId(2), others)].into()).unwrap();
+        let ids = |range: &RangeDescriptor| range.each_range().map(|range| range.range_id().0).collect();
+        plan.kept.iter().map(|kept| (kept.range.id.0, ids(&kept.range))).collect()
+    };
+    assert_eq!(kept(vec![replica(3, "cm", "289", (1, 2))]), [(1, vec![1]), (2, vec![3, 2, 4])]);
+    assert_eq!(kept(vec![replica(5, "cm", "289", (1, 4))]), [(1, vec![1]), (5, vec![5]), (2, vec![2, 4])]);
+    assert_eq!(kept(vec![replica(5, "mp", "289", (1, 4))]), [(1, vec![1]), (5, vec![5])]);
 }
 
 #[test]

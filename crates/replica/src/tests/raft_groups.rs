@@ -1,0 +1,218 @@
+//! Ranges that share a Raft group, on three nodes (docs/internals/raft-groups.md). `merge` has the faults during a join.
+
+use std::time::Duration;
+
+use base::version::Version;
+use base::{Key, NodeId, RangeId, Span};
+use proto::{
+    KvError, LockOptions, LockRequest, LockStrength, LockWait, Merge, MergeRequest, RangeDescriptor, Request,
+    Response, SplitRequest,
+};
+use storage::{Engine as _, Space};
+
+use super::merge::{LONG_LOGS, SHORT_LOGS, other_than};
+use super::removal::{set_voters, until};
+use super::split::{Cluster, NODES, split};
+use crate::checksum::{self, Position};
+use crate::planted::{Bug, Bugs};
+use crate::testing::{R1, commit, get, now};
+
+/// The ranges after the first one, by their first keys. Each has the row of that key.
+const G: RangeId = RangeId(2);
+const M: RangeId = RangeId(3);
+const P: RangeId = RangeId(4);
+const T: RangeId = RangeId(5);
+
+fn key(text: &str) -> Key {
+    Key::from(text.as_bytes())
+}
+
+fn leave(at: &str, child: u64) -> Request {
+    Request::Leave(SplitRequest { at: key(at), child: RangeId(child) })
+}
+
+impl Cluster {
+    /// Five ranges, and their leader.
+    async fn with_five_ranges(bugs: Bugs, log_bytes: (u64, u64)) -> (Cluster, NodeId) {
+        let cluster = Cluster::start_with(bugs, log_bytes).await;
+        cluster.version.raise(Version::RELEASE_0_5);
+        let (leader, _) = cluster.send(R1, commit(&["a", "g", "m", "p", "t"])).await;
+        for (at, child) in [("t", T), ("p", P), ("m", M), ("g", G)] {
+            cluster.send(R1, split(at, child)).await;
+            cluster.send(child, commit(&[at])).await;
+        }
+        (cluster, leader)
+    }
+
+    /// The nodes of their voters confirm it.
+    async fn join(&self, leader: NodeId, host: RangeId, guest: RangeId) {
+        let store = self.store(leader);
+        store.wait_until_led(guest).await;
+        let sides = (store.descriptor(host).unwrap(), store.descriptor(guest).unwrap());
+        let ready = async |merge: Merge, frozen| {
+            let stores: Vec<_> = merge.left.voters().map(|node| self.store(node)).collect();
+            let answers = stores.iter().map(|store| store.is_ready_to_merge(&merge, frozen));
+            !futures::future::join_all(answers).await.contains(&false)
+        };
+        store.unite(sides, true, ready).await.unwrap();
+    }
+
+    /// Writes until the leader has given up the log for a follower that does not answer.
+    async fn outrun(&self, group: RangeId, prefix: &str) {
+        for n in 0..200 {
+            self.send(group, commit(&[&format!("{prefix}{n}")])).await;
+        }
+        tokio::time::sleep(Duration::from_secs(120)).await;
+    }
+
+    /// Whether a node gets the same ranges and rows as another one within a minute.
+    async fn catches_up(&self, node: NodeId, with: NodeId) -> bool {
+        let state = |node: NodeId| {
+            (self.store(node).descriptors().unwrap(), self.disks[node.0 as usize - 1].data.dump(Space::Mvcc))
+        };
+        for _ in 0..600 {
+            if state(node) == state(with) {
+                return true;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        false
+    }
+
+    /// The id of each range on a node, and that of its group.
+    fn ranges_on(&self, node: NodeId) -> Vec<(u64, u64)> {
+        let ranges = self.store(node).descriptors_in(&Span::all()).unwrap();
+        ranges.iter().map(|range| (range.range_id().0, range.id.0)).collect()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_entry_commits_in_ranges_that_are_no_neighbours() {
+    let (mut cluster, leader) = Cluster::with_five_ranges(Bugs::default(), LONG_LOGS).await;
+    cluster.join(leader, T, G).await;
+    let store = cluster.store(leader);
+    let before = store.applied(T).unwrap();
+    store.send(T, commit(&["h", "u"])).await.unwrap();
+    assert_eq!(store.applied(T), Some(before + 1));
+    assert!(matches!(store.send(T, commit(&["h", "n", "u"])).await, Err(KvError::RangeChanged { .. })));
+    assert_eq!(store.ranges_of_keys(&["a", "h", "n", "u"].map(key)), [R1, T, M, T].map(Some));
+    cluster.crash(&NODES).await;
+    assert!(matches!(cluster.send(T, get("h")).await.1, Response::Get(found) if found[0].is_some()));
+    for node in NODES {
+        until("the join is applied", || cluster.ranges_on(node) == [(1, 1), (2, 5), (3, 3), (4, 4), (5, 5)])
+            .await;
+    }
+    cluster.network.shutdown().await;
+}
+
+/// RG1, RG5.
+#[tokio::test(start_paused = true)]
+async fn a_guest_leaves_with_its_locks_and_reads_and_the_home_range_stays() {
+    let (cluster, leader) = Cluster::with_five_ranges(Bugs::default(), LONG_LOGS).await;
+    let store = cluster.store(leader);
+    cluster.send(G, Request::Merge(MergeRequest::Allow(key("g"), true))).await;
+    cluster.join(leader, P, G).await;
+    cluster.join(leader, P, T).await;
+    let lock = |row: &str| {
+        let Request::Commit(proto::CommitRequest { txn, .. }) = commit(&[]) else { panic!("not a commit") };
+        let lock = LockOptions::new(LockStrength::Update, LockWait::NoWait);
+        Request::Lock(LockRequest { txn, keys: vec![key(row)], lock })
+    };
+    for row in ["g", "t"] {
+        store.send(P, lock(row)).await.unwrap();
+    }
+    let write = commit(&["h"]);
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    let read_ts = now();
+    store.send(P, get("h")).await.unwrap();
+    for (at, child) in [("p", 6), ("q", 7), ("g", 8)] {
+        store.send(P, leave(at, child)).await.unwrap();
+    }
+    assert!(matches!(cluster.send(RangeId(8), write).await.1, Response::Committed(at) if at > read_ts));
+    for (group, row) in [(RangeId(8), "g"), (P, "t")] {
+        assert!(matches!(store.send(group, lock(row)).await, Err(KvError::LockNotAvailable { .. })), "{row}");
+    }
+    // A split takes only the rest of its range.
+    cluster.send(P, split("r", RangeId(9))).await;
+    assert_eq!(cluster.ranges_on(leader), [(1, 1), (8, 8), (3, 3), (4, 4), (9, 9), (5, 4)]);
+    assert_eq!([8, 9].map(|id| store.is_mergeable(RangeId(id)).unwrap()), [true, false]);
+    cluster.network.shutdown().await;
+}
+
+/// RG3: a follower has frozen two ranges for a join. It misses the join, and the leave of their home range.
+#[tokio::test(start_paused = true)]
+async fn a_snapshot_can_skip_a_join_and_a_leave() {
+    async fn catches_up(bugs: Bugs) -> bool {
+        let (cluster, leader) = Cluster::with_five_ranges(bugs, SHORT_LOGS).await;
+        let (store, follower) = (cluster.store(leader), other_than(leader));
+        cluster.join(leader, M, T).await;
+        let (left, right) = (store.descriptor(G).unwrap(), store.descriptor(M).unwrap());
+        let merge = Box::new(Merge { left, right, begun: now(), is_join: true });
+        let Response::Frozen(mark) =
+            cluster.send(M, Request::Merge(MergeRequest::Freeze(merge.clone()))).await.1
+        else {
+            panic!("not frozen");
+        };
+        assert!(cluster.all_ready(&merge, true).await);
+        cluster.network.block_range(follower, G);
+        cluster.send(G, Request::Merge(MergeRequest::Commit(merge, mark))).await;
+        cluster.send(G, leave("m", 6)).await;
+        cluster.outrun(G, "u").await;
+        cluster.network.heal();
+        cluster.send(G, commit(&["g"])).await;
+        cluster.send(RangeId(6), commit(&["m"])).await;
+        let has_caught_up = cluster.catches_up(follower, leader).await;
+        assert!(!has_caught_up || cluster.ranges_on(follower) == [(1, 1), (2, 2), (6, 6), (4, 4), (5, 2)]);
+        cluster.network.shutdown().await;
+        has_caught_up
+    }
+    assert!(catches_up(Bugs::default()).await);
+    assert!(!catches_up(Bugs::planted(Bug::SnapshotNeedsHomeKey)).await);
+}
+
+/// RG4.
+#[tokio::test(start_paused = true)]
+async fn a_node_returns_to_two_groups_that_have_exchanged_guests() {
+    async fn returns(bugs: Bugs) -> bool {
+        let (cluster, leader) = Cluster::with_five_ranges(bugs, SHORT_LOGS).await;
+        let away = other_than(leader);
+        cluster.join(leader, G, P).await;
+        cluster.join(leader, M, T).await;
+        assert!(cluster.catches_up(away, leader).await);
+        cluster.network.cut(away);
+        for group in [G, M] {
+            set_voters(&cluster, group, &[leader, other_than(away)]).await;
+        }
+        cluster.send(G, leave("p", 6)).await;
+        cluster.send(M, leave("t", 7)).await;
+        cluster.join(leader, G, RangeId(7)).await;
+        cluster.join(leader, M, RangeId(6)).await;
+        cluster.outrun(G, "u").await;
+        cluster.outrun(M, "q").await;
+        cluster.network.heal();
+        let adding = futures::future::join(set_voters(&cluster, G, &NODES), set_voters(&cluster, M, &NODES));
+        let is_added = tokio::time::timeout(Duration::from_secs(60), adding).await.is_ok();
+        let has_returned = is_added && cluster.catches_up(away, leader).await;
+        cluster.network.shutdown().await;
+        has_returned
+    }
+    assert!(returns(Bugs::default()).await);
+    assert!(!returns(Bugs::planted(Bug::LearnerKeepsOldReplica)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_checksum_covers_each_range_of_the_group_and_no_other() {
+    let (cluster, leader) = Cluster::with_five_ranges(Bugs::default(), LONG_LOGS).await;
+    cluster.join(leader, P, G).await;
+    let group: RangeDescriptor = cluster.store(leader).descriptor(P).unwrap();
+    let data = cluster.disks[leader.0 as usize - 1].data.snapshot().unwrap();
+    let entries = |from: &Position| checksum::chunk(&*data, &group, from, true).unwrap().entries;
+    let all = entries(&Position::default());
+    let mut rows: Vec<Key> = all.iter().filter_map(|(position, _)| position.describe().1).collect();
+    rows.dedup();
+    assert_eq!(rows, ["g", "p"].map(key));
+    for (at, (position, _)) in all.iter().enumerate() {
+        assert_eq!(entries(position), all[at..]);
+    }
+    cluster.network.shutdown().await;
+}
