@@ -107,6 +107,9 @@ struct Options {
     /// Let the clients split ranges all the time, as they do for one seed in eight.
     #[arg(long)]
     many_splits: bool,
+    /// Let Raft groups join, and ranges leave them, all the time.
+    #[arg(long)]
+    raft_groups: bool,
     /// Give all thresholds their defaults, as `--original` does. Otherwise runs with a fast network draw them.
     #[arg(long)]
     default_thresholds: bool,

@@ -19,11 +19,26 @@ static ARE_DRAWN: AtomicBool = AtomicBool::new(false);
 /// # Errors
 /// If a pin is wrong.
 pub fn draw(options: &Options) -> Result<(), DrawError> {
+    apply(options, true)
+}
+
+/// Lets the Raft groups come to rest. While they change all the time, some replica is always on its way.
+///
+/// # Errors
+/// As for [`draw`].
+pub fn end_forced_regrouping(options: &Options) -> Result<(), DrawError> {
+    if options.raft_groups { apply(options, false) } else { Ok(()) }
+}
+
+fn apply(options: &Options, is_forced: bool) -> Result<(), DrawError> {
     let is_fast = world::latency_max(options, &Rng::new(options.seed)) <= LATENCY_MAX
         && crate::regions::node_count(options).is_none();
     let are_drawn = is_fast && !options.default_thresholds && !options.original;
     ARE_DRAWN.store(are_drawn, Ordering::Relaxed);
-    let pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);
+    let mut pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);
+    if options.raft_groups {
+        pins = format!("kv.raft_groups.enabled=1,test.forced_regrouping={},{pins}", u8::from(is_forced));
+    }
     Draw { seed: are_drawn.then_some(options.seed), pins }.apply()
 }
 

@@ -50,6 +50,12 @@ fn ra6_reads_across_shards_succeed() {
     all_succeed(std::iter::once(("2".to_owned(), options)));
 }
 
+#[test]
+fn ranges_join_and_leave_raft_groups_under_faults() {
+    let options = vec!["--raft-groups", "--workloads", "bank,append,export", "--faults", "hand-over,power"];
+    all_succeed(std::iter::once(("1".to_owned(), options)));
+}
+
 /// Otherwise a failure could not be repeated.
 #[test]
 fn a_seed_always_gives_the_same_run() {
