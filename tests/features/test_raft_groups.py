@@ -75,6 +75,8 @@ class Shop:
         assert row == {"money": 0, "accounts": ROWS, "posts": 0}
 
 
+# Groups form by the rate of transactions, so beside other tests this takes several minutes.
+@pytest.mark.long
 def test_commits_in_several_ranges_come_to_need_one_command(cluster):
     nodes = list(cluster(3))
     shop = Shop(nodes, 10)
