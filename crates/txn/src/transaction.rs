@@ -117,6 +117,7 @@ impl Transaction {
                 snapshot: options.read_at.map(|at| Snapshot { read_ts: at, limit: at }).or(stays),
                 limit,
                 boot_time: options.first_attempt.and_then(|first| first.boot_time),
+                has_followed_step: false,
             },
             shared_view: None,
             level: Level { pin, ..Level::default() },

@@ -29,6 +29,8 @@ pub(crate) struct View {
     pub limit: Option<Timestamp>,
     /// See [`FirstAttempt::boot_time`](crate::FirstAttempt::boot_time).
     pub boot_time: Option<u64>,
+    /// Whether the interval has followed a step of the clock before.
+    pub has_followed_step: bool,
 }
 
 /// Why the snapshot may not move.
@@ -215,8 +217,14 @@ impl Transaction {
         }
         base::sometimes!("the clock was set forward during a transaction");
         *limit = limit.add(step);
+        // A slow monotonic clock looks like a step after each long read, which would be repeated for ever. So from the
+        // second step on, the interval ends like that of a new transaction, and later steps first use up that room.
+        let is_repeated = std::mem::replace(&mut self.view.has_followed_step, true);
+        let newest = Timestamp::new(clock.physical(), 0).add(clock.max_offset());
+        let room = if is_repeated { newest.wall.saturating_sub(limit.wall) } else { 0 };
+        *limit = limit.add(Duration::from_nanos(room));
         snapshot.limit = snapshot.limit.max(*limit);
-        self.view.boot_time = Some(now);
+        self.view.boot_time = Some(now.saturating_add(room));
         true
     }
 }

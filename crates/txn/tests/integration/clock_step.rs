@@ -68,3 +68,28 @@ async fn a_retry_that_stays_at_the_old_snapshot_conflicts() {
     let read = begin(first.coordinator(), options).get(&[key()], None).await;
     assert!(matches!(read, Err(txn::Error::Conflict { .. })), "{read:?}");
 }
+
+/// Each look at the uptime takes two seconds, of which the uptime misses 80 ms.
+struct SlowUptime(AtomicU64);
+
+impl PhysicalTime for SlowUptime {
+    fn nanos(&self) -> u64 {
+        (100 + 2 * self.0.load(Ordering::SeqCst)) * SECOND
+    }
+
+    fn uptime(&self) -> Option<Uptime> {
+        let looks = self.0.fetch_add(1, Ordering::SeqCst) + 1;
+        assert!(looks < 100, "the read is repeated without end");
+        Some(Uptime { boot: 1, elapsed: Duration::from_millis(1920 * looks) })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_read_ends_although_the_monotonic_clock_is_slow() {
+    let right = ManualClock::at(400 * SECOND).hybrid(MAX_OFFSET);
+    let kv = Arc::new(LocalKv::new(right, &[], range::Settings::default()));
+    let clock = Clock::in_memory(Arc::new(SlowUptime(AtomicU64::new(0))), MAX_OFFSET);
+    let gateway = coordinator(1, kv.clone(), kv, clock, Settings::default(), None);
+    let mut reader = begin(&gateway, TxnOptions::default());
+    assert_eq!(reader.get(&[key()], None).await.expect("a read"), [None]);
+}
