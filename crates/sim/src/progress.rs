@@ -56,6 +56,7 @@ pub fn check(
         rng: dice.rng.child(),
         rows_within: outage.serves_within + extra,
         bound: outage.serves_within + REST_OF_ROUND + extra,
+        ready_within: outage.ready_within.max(outage.serves_within + REST_OF_ROUND) + extra,
     };
     let all: Vec<Prober> = (0..dice.count).map(prober).collect();
     let at_victim = all[victim].clone();

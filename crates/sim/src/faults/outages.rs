@@ -28,6 +28,8 @@ pub struct Outage {
     pub fate: Fate,
     /// The time within which each healthy node serves logins, reads and writes, also of rows that the victim had locked.
     pub serves_within: Duration,
+    /// The same for their readiness, if that may take longer than a whole round.
+    pub ready_within: Duration,
     /// Other kinds whose endless form it is too.
     stands_for: &'static [&'static str],
 }
@@ -103,14 +105,24 @@ const OUTAGES: &[Outage] = &[
     outage("fast-leader", |dice| again::draw(fast_leader::draw, Then::Stay, dice), Returns),
     // One of the other nodes is down for the first 6 s.
     // The first round begins up to 6 s before the cut, while one of the nodes that must serve is still down.
-    outage("understudy", |dice| again::draw(understudy::draw, Then::Stay, dice), Wavers).within(6 + 20),
+    // A healthy node starts after 6 s, and looks for the victim for 5 s. R2 then lets it wait 30 s for the victim's ranges.
+    outage("understudy", |dice| again::draw(understudy::draw, Then::Stay, dice), Wavers)
+        .within(6 + 20)
+        .ready(6 + 5 + 30 + 2),
     outage("lone-learner", lone_learner::draw, Wavers),
     outage("region-cut", lost_region::draw_cut, Returns),
     outage("region-kill", lost_region::draw_kill, Lost),
 ];
 
 const fn outage(name: &'static str, draw: Draw, fate: Fate) -> Outage {
-    Outage { name, draw, fate, serves_within: Duration::from_secs(10), stands_for: &[] }
+    Outage {
+        name,
+        draw,
+        fate,
+        serves_within: Duration::from_secs(10),
+        ready_within: Duration::ZERO,
+        stands_for: &[],
+    }
 }
 
 impl Outage {
@@ -157,6 +169,10 @@ impl Outage {
         let line =
             |outage: &Outage| format!("{} {:?} {}", outage.name, outage.fate, outage.serves_within.as_secs());
         Ok(OUTAGES.iter().map(line).collect())
+    }
+
+    const fn ready(self, seconds: u64) -> Outage {
+        Outage { ready_within: Duration::from_secs(seconds), ..self }
     }
 
     const fn within(self, seconds: u64) -> Outage {
