@@ -121,9 +121,16 @@ pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> S
         }
         shard = Some(name);
     }
-    let Some(TableKey { table, index, bucket, values }) = TableKey::decode(key, catalog) else {
-        let bytes: String = key.as_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
-        return format!("/\\x{bytes}");
+    let hex =
+        |bytes: &[u8]| format!("\\x{}", bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+    // A range can begin inside of a value.
+    let in_index = || {
+        let (all, rest) = (key.as_bytes(), KeyOwner::of(key.as_bytes())?.rest);
+        Some((TableKey::decode(&Key::from(&all[..all.len() - rest.len()]), catalog)?, Some(hex(rest))))
+    };
+    let decoded = TableKey::decode(key, catalog).map(|whole| (whole, None)).or_else(in_index);
+    let Some((TableKey { table, index, bucket, values }, rest)) = decoded else {
+        return format!("/{}", hex(key.as_bytes()));
     };
     let values = values.iter().map(|(value, ty)| match value {
         Datum::Null => "NULL".to_owned(),
@@ -131,7 +138,7 @@ pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> S
     });
     let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
     let names = [shard, Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
-    names.into_iter().flatten().chain(values).map(|part| format!("/{part}")).collect()
+    names.into_iter().flatten().chain(values).chain(rest).map(|part| format!("/{part}")).collect()
 }
 
 fn place_name(key: &Key, catalog: &Snapshot) -> Option<String> {

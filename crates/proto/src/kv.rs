@@ -76,9 +76,8 @@ pub enum Request {
     Load(Box<LoadRequest>),
     /// Gives the row locks of a transaction to its new id. Since cluster version 7.
     PassLocks(PassLocksRequest),
-    /// Gives the range that begins at a key a Raft group of its own, if it is a guest in another one. The answer is that
-    /// of a split. Since cluster version 8.
-    Leave(SplitRequest),
+    /// Gives some keys a Raft group of their own. The answer is that of a split. Since cluster version 8.
+    Leave(LeaveRequest),
 }
 
 /// Options of a read.
@@ -407,6 +406,15 @@ pub struct SplitRequest {
     pub child: RangeId,
 }
 
+/// Divides a Raft group. Does nothing unless the group has all these keys, and keeps its first one (RG1).
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LeaveRequest {
+    /// The keys of the new group. A range is cut where one of these spans begins or ends inside of it.
+    pub spans: Vec<Span>,
+    /// The first of two ids for each span, which no range has used before. The new group gets this one.
+    pub child: RangeId,
+}
+
 /// Requests a read lease.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReadLeaseRequest {
@@ -619,7 +627,8 @@ impl Request {
             Request::ResolveAll(all) => all.first().and_then(|r| r.spans.first()).map(|s| &s.start),
             Request::ClearSpan(r) => Some(&r.span.start),
             Request::Gc(r) => Some(&r.span.start),
-            Request::Split(r) | Request::Leave(r) => Some(&r.at),
+            Request::Split(r) => Some(&r.at),
+            Request::Leave(r) => r.spans.first().map(|s| &s.start),
             Request::ReadLease(r) => Some(&r.key),
             Request::Merge(r) => Some(r.route_key()),
             Request::UnlockNumbers(r) => r.keys.first(),

@@ -194,16 +194,33 @@ impl RangeDescriptor {
         self.with_ranges(ranges)
     }
 
-    /// Without `part`. `None` unless that is the end of a range, or a whole guest (RG1).
-    pub fn without_part(&self, part: &Span) -> Option<RangeDescriptor> {
-        let mut ranges = self.to_list();
-        let range = ranges.iter_mut().find(|range| range.span.contains(part.start.as_bytes()))?;
-        if range.span.end != part.end || (range.id == self.id && range.span.start == part.start) {
+    /// The rest of the group, and the new group `child` with these keys. The further ranges that the cuts make get the ids
+    /// after `child`. `None` unless the group has all these keys, and keeps its first one (RG1).
+    pub fn divided(&self, keys: &SpanSet, child: RangeId) -> Option<(RangeDescriptor, RangeDescriptor)> {
+        let first = &keys.spans().first()?.start;
+        if keys.contains(self.home().start.as_bytes()) || !keys.spans().iter().all(|span| self.has_span(span))
+        {
             return None;
         }
-        range.span.end = part.start.clone();
-        ranges.retain(|range| !range.span.is_empty());
-        Some(self.with_ranges(ranges))
+        let (mut sides, mut last_id) = ([Vec::new(), Vec::new()], child);
+        for range in self.to_list() {
+            let own = SpanSet::from(range.span.clone());
+            for (side, parts) in sides.iter_mut().zip([own.without(keys), own.shared_with(keys)]) {
+                for span in parts.into_spans() {
+                    let id = if span.start == *first {
+                        child
+                    } else if span.start == range.span.start {
+                        range.id
+                    } else {
+                        last_id.0 += 1;
+                        last_id
+                    };
+                    side.push(GroupedRange { id, span });
+                }
+            }
+        }
+        let [staying, leaving] = sides;
+        Some((self.with_ranges(staying), RangeDescriptor { id: child, ..self.clone() }.with_ranges(leaving)))
     }
 
     /// With the ranges that begin in `keys`, each as far as these reach. `None` if the home range is not among them.
@@ -275,12 +292,26 @@ mod tests {
     #[test]
     fn the_home_range_never_leaves() {
         let group = group();
-        assert_eq!((group.without_part(&span(b"mp")), group.without_part(&span(b"ns"))), (None, None));
-        assert_eq!(group.without_part(&span(b"np")).unwrap().span, span(b"mn"));
-        let alone = group.without_part(&span(b"ac")).and_then(|rest| rest.without_part(&span(b"ps")));
-        assert_eq!(alone, Some(range(5, b"mp")));
+        let rest = |spans: &[&[u8; 2]]| {
+            group.divided(&spans.iter().copied().map(span).collect(), RangeId(20)).map(|(rest, _)| rest)
+        };
+        assert_eq!([rest(&[b"mn"]), rest(&[b"bd"]), rest(&[])], [None, None, None]);
+        assert_eq!(rest(&[b"np"]).unwrap().span, span(b"mn"));
+        assert_eq!(rest(&[b"ac", b"ps"]), Some(range(5, b"mp")));
         assert_eq!(group.within(&SpanSet::new(vec![span(b"bo")])), Some(range(5, b"mo")));
         assert_eq!(group.within(&SpanSet::new(vec![span(b"am")])), None);
+    }
+
+    #[test]
+    fn a_leave_cuts_ranges_and_gives_each_part_its_own_id() {
+        let keys = [b"bc", b"no", b"pq"].into_iter().map(span).collect();
+        let (rest, child) = group().divided(&keys, RangeId(20)).unwrap();
+        let listed = |group: &RangeDescriptor| -> Vec<(u64, Span)> {
+            group.each_range().map(|range| (range.range_id().0, range.span)).collect()
+        };
+        assert_eq!(listed(&rest), [(7, span(b"ab")), (5, span(b"mn")), (21, span(b"op")), (23, span(b"qs"))]);
+        assert_eq!(listed(&child), [(20, span(b"bc")), (22, span(b"no")), (6, span(b"pq"))]);
+        assert_eq!((&rest.span, &child.span), (&span(b"mn"), &span(b"bc")));
     }
 
     /// M5: a range that has left lies in no later range with the home key of its parent.

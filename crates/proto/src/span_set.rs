@@ -1,6 +1,6 @@
 //! [`SpanSet`]: a set of keys that need not be contiguous.
 
-use base::Span;
+use base::{Key, Span};
 
 /// Spans in key order that are not empty, and neither overlap nor touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +24,11 @@ impl SpanSet {
     /// Its spans.
     pub fn spans(&self) -> &[Span] {
         &self.0
+    }
+
+    /// Its spans.
+    pub fn into_spans(self) -> Vec<Span> {
+        self.0
     }
 
     /// Whether it has no keys.
@@ -56,15 +61,30 @@ impl SpanSet {
     /// Its keys that `other` does not have.
     pub fn without(&self, other: &SpanSet) -> SpanSet {
         let mut rest = Vec::new();
+        let mut keep = |start: &Key, end: &Key| {
+            rest.extend((start < end).then(|| Span::new(start.clone(), end.clone())))
+        };
         for span in &self.0 {
             let mut start = &span.start;
             for taken in other.overlapping(span) {
-                rest.push(Span::new(start.clone(), taken.start.clone()));
+                keep(start, &taken.start);
                 start = &taken.end;
             }
-            rest.push(Span::new(start.clone(), span.end.clone()));
+            keep(start, &span.end);
         }
-        SpanSet::new(rest)
+        SpanSet(rest)
+    }
+
+    /// Its keys that `other` has too.
+    pub fn shared_with(&self, other: &SpanSet) -> SpanSet {
+        let shared = |span| other.overlapping(span).iter().filter_map(move |theirs| theirs.intersect(span));
+        SpanSet(self.0.iter().flat_map(shared).collect())
+    }
+}
+
+impl From<Span> for SpanSet {
+    fn from(span: Span) -> SpanSet {
+        SpanSet::new(vec![span])
     }
 }
 
@@ -76,8 +96,6 @@ impl FromIterator<Span> for SpanSet {
 
 #[cfg(test)]
 mod tests {
-    use base::Key;
-
     use super::*;
 
     const KEYS: u8 = 6;
@@ -96,6 +114,7 @@ mod tests {
         for bits in 0..1 << KEYS {
             for other in 0..1 << KEYS {
                 assert_eq!(set(bits).without(&set(other)), set(bits & !other));
+                assert_eq!(set(bits).shared_with(&set(other)), set(bits & other));
             }
             for (start, end) in (0..KEYS).flat_map(|start| (start + 1..=KEYS).map(move |end| (start, end))) {
                 let wanted = (1 << end) - (1 << start);

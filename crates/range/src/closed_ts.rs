@@ -6,10 +6,12 @@
 //! The caller guarantees that the timestamp is closed, and that everything up to it was applied here *before* the
 //! call.
 
+use std::cell::RefCell;
 use std::pin::pin;
 use std::sync::Arc;
 
 use base::{RangeId, Span};
+use bytes::Bytes;
 use proto::wire::Durable as _;
 use proto::{GetRequest, KvError, RangeDescriptor, Request, Response};
 use storage::keys::{RangeState, range_state_key};
@@ -99,7 +101,7 @@ impl AppliedState {
         let descriptor =
             snapshot.get(Space::Local, &range_state_key(range, RangeState::Descriptor)).map_err(failed)?;
         let descriptor = descriptor.ok_or(KvError::RangeChanged { newer: Vec::new() })?;
-        let descriptor = RangeDescriptor::decode(&descriptor).map_err(|e| KvError::Corrupt(e.to_string()))?;
+        let descriptor = decode(descriptor)?;
         if snapshot
             .get(Space::Local, &range_state_key(range, RangeState::Replication))
             .map_err(failed)?
@@ -113,6 +115,24 @@ impl AppliedState {
         let reader = Reader::new(snapshot).with_decided(decided.clone());
         Ok(AppliedState { served_span, thresholds, reader })
     }
+}
+
+/// The descriptor of a Raft group lists all its ranges, which a read should not decode each time.
+fn decode(bytes: Bytes) -> Result<RangeDescriptor, KvError> {
+    const GROUPS_MAX: usize = 16;
+    thread_local!(static GROUPS: RefCell<Vec<(Bytes, RangeDescriptor)>> = const { RefCell::new(Vec::new()) });
+    GROUPS.with_borrow_mut(|groups| {
+        if let Some((_, known)) = groups.iter().find(|(known, _)| *known == bytes) {
+            return Ok(known.clone());
+        }
+        let descriptor = RangeDescriptor::decode(&bytes).map_err(|e| KvError::Corrupt(e.to_string()))?;
+        if descriptor.is_grouped() {
+            groups.retain(|(_, known)| known.id != descriptor.id);
+            groups.truncate(GROUPS_MAX - 1);
+            groups.insert(0, (bytes, descriptor.clone()));
+        }
+        Ok(descriptor)
+    })
 }
 
 #[cfg(test)]

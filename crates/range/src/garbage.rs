@@ -187,7 +187,8 @@ impl Core {
         writes: &mut WriteBatch,
     ) -> storage::Result<()> {
         if self.stores_garbage() {
-            let record = match reader.is_vacant(&child.span)? {
+            let mut answers = child.spans().iter().map(|span| reader.is_vacant(span));
+            let record = match answers.find(|is_vacant| *is_vacant != Ok(true)).unwrap_or(Ok(true))? {
                 true => GarbageRecord { estimate: Garbage::default(), swept: self.clock.last() },
                 false => self.garbage.lock().record,
             };

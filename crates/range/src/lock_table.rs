@@ -33,7 +33,7 @@ use base::trace::{self, Kind};
 use base::{Key, RangeId, Span, TxnId};
 use lock_waits::{Mailbox, Verdict};
 use parking_lot::Mutex;
-use proto::{Grant, KvError, LockStrength, LockWait, RowLockStatus, TxnRef};
+use proto::{Grant, KvError, LockStrength, LockWait, RowLockStatus, SpanSet, TxnRef};
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -420,11 +420,16 @@ impl LockTable {
 
     /// These keys now belong to another range. Returns their locks, and sends their waiters there with the
     /// error `changed`.
-    pub(crate) fn split_off(&self, span: &Span, to: RangeId, changed: &KvError) -> (Locks, Vec<PackedLocks>) {
-        self.rmw_queue.close_in(span);
+    pub(crate) fn split_off(
+        &self,
+        keys: &SpanSet,
+        to: RangeId,
+        changed: &KvError,
+    ) -> (Locks, Vec<PackedLocks>) {
+        keys.spans().iter().for_each(|span| self.rmw_queue.close_in(span));
         let mut inner = self.inner.lock();
         let gone: Vec<Key> =
-            inner.queues.keys().filter(|key| span.contains(key.as_bytes())).cloned().collect();
+            inner.queues.keys().filter(|key| keys.contains(key.as_bytes())).cloned().collect();
         let mut locks = Locks::new();
         for key in gone {
             let Some(queue) = inner.queues.remove(&key) else { continue };
@@ -439,8 +444,8 @@ impl LockTable {
             }
             locks.push((key, queue.holders.iter().flat_map(Holder::each_grant).collect()));
         }
-        inner.announced.retain(|key| !span.contains(key.as_bytes()));
-        let upper = inner.packed.values_mut().map(|packed| packed.split_off(span, &self.memory));
+        inner.announced.retain(|key| !keys.contains(key.as_bytes()));
+        let upper = inner.packed.values_mut().map(|packed| packed.split_off(keys, &self.memory));
         let packed: Vec<PackedLocks> = upper.filter(|packed| packed.count() > 0).collect();
         packed.iter().for_each(|packed| inner.note_elsewhere(packed.txn.id, to));
         self.count(&inner);

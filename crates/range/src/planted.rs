@@ -105,6 +105,10 @@ base::planted_bugs! {
     LoadOverwritesSuccessor,
     /// IN6: the changed keys do not learn of a block.
     LoadHiddenFromExports,
+    /// RG6: a Raft group serves the keys between its ranges too.
+    GroupServesItsHull,
+    /// RG7: a leave holds up only the requests for its first span.
+    LeaveGuardsFirstSpan,
     /// G4: a deferred update is applied without its filter and its checks.
     DeltaSkipsCheck,
     /// No row lock is packed, and a full lock table refuses all further ones.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base::{Key, Span};
-use proto::{KvError, Merge, RangeDescriptor};
+use proto::{KvError, Merge, RangeDescriptor, SpanSet};
 
 use crate::in_flight::Command;
 use crate::planted::{self, Bug};
@@ -20,7 +20,7 @@ pub(crate) struct ServedSpan {
     pub frozen: Option<Box<Merge>>,
     /// The last evaluated split or freeze: the keys that it takes away, and the command. It has no meaning once the fate
     /// of the command is known.
-    splitting: Option<(Span, Arc<Command>)>,
+    splitting: Option<(SpanSet, Arc<Command>)>,
     /// Ranges that were split off in this incarnation, the newest last.
     neighbours: Vec<RangeDescriptor>,
 }
@@ -37,7 +37,9 @@ impl ServedSpan {
     ) -> bool {
         let group = &self.descriptor;
         let serves = self.frozen.is_none() || planted::on(Bug::ServeWhileFrozen);
-        keys.into_iter().all(|key| serves && group.has_key(key))
+        let is_between =
+            |key: &Key| planted::on(Bug::GroupServesItsHull) && group.hull().contains(key.as_bytes());
+        keys.into_iter().all(|key| serves && (group.has_key(key) || is_between(key)))
             && spans.into_iter().all(|part| part.is_empty() || (serves && group.has_span(part)))
     }
 
@@ -62,13 +64,15 @@ impl ServedSpan {
         let (going, command) = self.splitting.as_ref()?;
         let moves = match extent {
             Extent::Keys(keys) => keys.iter().any(|key| going.contains(key.as_bytes())),
-            Extent::Spans(spans) => spans.iter().any(|span| !span.is_empty() && span.overlaps(going)),
+            Extent::Spans(spans) => {
+                spans.iter().any(|span| !span.is_empty() && !going.overlapping(span).is_empty())
+            }
         };
         (moves && !command.is_settled()).then(|| command.clone())
     }
 
     /// A split or a freeze is evaluated: these keys are not read until its fate is known.
-    pub(crate) fn begin_split(&mut self, going: Span, command: &Arc<Command>) {
+    pub(crate) fn begin_split(&mut self, going: SpanSet, command: &Arc<Command>) {
         self.splitting = Some((going, command.clone()));
     }
 

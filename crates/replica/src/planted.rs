@@ -78,6 +78,8 @@ pub enum Bug {
     SnapshotNeedsHomeKey,
     /// Keep the old replica of a Raft group to which a node returns as a learner (RG4).
     LearnerKeepsOldReplica,
+    /// Send a snapshot of a Raft group without the keys of its guests (RG8).
+    SnapshotWithoutGuests,
 }
 
 /// The planted bugs that are switched on.

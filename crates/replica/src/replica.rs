@@ -879,6 +879,13 @@ impl Replica {
         self.group.log_bytes() > long
     }
 
+    /// Whether the log is short enough to be kept for a follower. Each range of the Raft group adds to the limit.
+    pub(crate) fn may_keep_log(&self) -> bool {
+        let (bytes, each) = (self.group.log_bytes(), self.shared.config.log_bytes_kept);
+        bytes <= each
+            || self.descriptor().is_ok_and(|group| bytes / (1 + group.guests().count() as u64) <= each)
+    }
+
     /// Truncates the log up to the last entry that is durably applied. If the log is very long, the data engine is
     /// flushed first. Returns whether entries were purged.
     pub(crate) async fn truncate(&self, ignore_followers: bool) -> bool {
@@ -887,8 +894,7 @@ impl Replica {
         // Keep the log for a follower that is receiving a large snapshot, but do not fill the disk for one that never
         // catches up.
         let has_space = self.shared.engines.log.health() == Health::Ok;
-        let ignore_followers =
-            ignore_followers || self.group.log_bytes() > config.log_bytes_kept || !has_space;
+        let ignore_followers = ignore_followers || !self.may_keep_log() || !has_space;
         let mut purged = self.group.truncate(ignore_followers).await;
         let flush =
             self.group.log_bytes() > config.log_bytes_flush && (ignore_followers || !self.group.is_needed());

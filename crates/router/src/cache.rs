@@ -88,6 +88,10 @@ impl DescriptorCache {
     /// for the other ranges of its Raft group.
     pub fn insert(&self, range: RangeDescriptor) -> bool {
         let mut inner = self.inner.write();
+        let is_same = |known: &RangeDescriptor| (known.id, known.generation) == (range.id, range.generation);
+        if range.is_grouped() && inner.by_end.get(&range.span.end).is_some_and(is_same) {
+            return true;
+        }
         for other in range.each_range().filter(|other| other.span != range.span) {
             inner.insert(other);
         }

@@ -14,11 +14,13 @@
 //! The planner is the leaseholder of the first range. So there is one at a time, and another node takes over when it
 //! fails. Each leaseholder keeps the number of its replicas itself, without a planner (`cluster::replication`).
 
+pub mod alignment;
 pub mod balancer;
 pub mod cost;
 pub mod cuts;
 pub mod departures;
 pub mod fit;
+pub mod forced_regrouping;
 pub mod frozen;
 pub mod groups;
 pub mod locality;
@@ -32,6 +34,7 @@ pub mod reporter;
 pub mod residency;
 pub mod settle;
 pub mod shards;
+pub mod slices;
 pub mod splitter;
 pub mod spread;
 pub mod survey;

@@ -8,8 +8,8 @@ use base::version::Version;
 use base::{Key, RangeId, Span};
 use catalog::Place;
 use proto::{
-    BoxFuture, KvError, MergeRequest, RangeAdmin, RangeEvent, RangeStatus, Request, Response, SpanSizes,
-    SplitRequest,
+    BoxFuture, KvError, LeaveRequest, MergeRequest, RangeAdmin, RangeEvent, RangeStatus, Request, Response,
+    SpanSizes, SplitRequest,
 };
 use txn::{Coordinator, TxnOptions};
 
@@ -105,15 +105,20 @@ impl Ranges {
         .await
     }
 
-    /// Gives the range that begins at this key a Raft group of its own, if it is a guest in another one.
+    /// Gives these keys of a Raft group a group of their own. Does nothing if the group has changed so that it cannot.
     ///
     /// # Errors
     /// If the range is unavailable for long.
-    pub async fn leave(&self, at: &Key) -> Result<(), KvError> {
+    pub async fn leave(&self, spans: &[Span]) -> Result<(), KvError> {
         patiently(|| async {
-            // RG5: each attempt has its own id.
-            let request = Request::Leave(SplitRequest { at: at.clone(), child: self.next_id().await? });
-            self.coordinator.sender().send(request).await.map(drop)
+            // RG5: each attempt has its own ids.
+            let child = self.take_ids(2 * spans.len() as u64).await?;
+            self.coordinator
+                .sender()
+                .send(Request::Leave(LeaveRequest { spans: spans.to_vec(), child }))
+                .await?;
+            base::sometimes!("ranges left their Raft group");
+            Ok(())
         })
         .await
     }

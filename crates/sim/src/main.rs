@@ -107,9 +107,9 @@ struct Options {
     /// Let the clients split ranges all the time, as they do for one seed in eight.
     #[arg(long)]
     many_splits: bool,
-    /// Let Raft groups join, and ranges leave them, all the time.
-    #[arg(long)]
-    raft_groups: bool,
+    /// When Raft groups join, and ranges leave them. By default `forced`, but `by-load` in the runs with one check.
+    #[arg(long, value_name = "WHEN", overrides_with = "raft_groups")]
+    raft_groups: Option<thresholds::RaftGroups>,
     /// Give all thresholds their defaults, as `--original` does. Otherwise runs with a fast network draw them.
     #[arg(long)]
     default_thresholds: bool,
@@ -173,8 +173,9 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     }
     if options.list_planted {
-        // A drawn threshold can turn off the path that has the bug.
-        planted::all().for_each(|(name, options)| println!("{name} --default-thresholds {options}"));
+        // A drawn threshold can turn off the path that has the bug, and so can a commit in one Raft group.
+        planted::all()
+            .for_each(|(name, options)| println!("{name} --default-thresholds --raft-groups off {options}"));
         return ExitCode::SUCCESS;
     }
     if options.list_outages {

@@ -20,6 +20,32 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("split-forgets-reads", "--faults clock-jump --workloads set,register --many-splits", || {
         range(range::planted::Bug::SplitForgetsReads)
     }),
+    (
+        "group-serves-its-hull",
+        "--raft-groups forced --faults hand-over --workloads bank,append --many-splits",
+        || range(range::planted::Bug::GroupServesItsHull),
+    ),
+    (
+        "leave-guards-first-span",
+        "--raft-groups forced --faults slow-apply --workloads bank,append --many-splits",
+        || range(range::planted::Bug::LeaveGuardsFirstSpan),
+    ),
+    (
+        "snapshot-without-guests",
+        "--raft-groups forced --faults isolation --workloads bank,append --many-splits --raft-log-bytes 1000",
+        || replica::plant(replica::Bug::SnapshotWithoutGuests),
+    ),
+    ("leave-forgets-reads", "--raft-groups forced --faults clock-jump --workloads set,register", || {
+        range(range::planted::Bug::SplitForgetsReads)
+    }),
+    (
+        "join-forgets-reads",
+        "--raft-groups forced --faults clock-jump --workloads set,register --many-splits",
+        || range(range::planted::Bug::MergeForgetsReads),
+    ),
+    ("changed-keys-survive-join", "--raft-groups forced --faults slow-apply --workloads export", || {
+        range(range::planted::Bug::ChangedKeysSurviveMerge)
+    }),
     ("write-under-read-lease", "--workloads ddl", || range(range::planted::Bug::WriteUnderReadLease)),
     ("write-unannounced", "--faults region-cut --workloads register,region-tables --regions 1", || {
         range(range::planted::Bug::WriteUnannounced)

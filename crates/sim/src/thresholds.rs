@@ -12,6 +12,28 @@ use crate::{Options, world};
 /// limits of a run, so such runs test the defaults.
 const LATENCY_MAX: Duration = Duration::from_millis(10);
 
+/// When Raft groups change.
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum RaftGroups {
+    /// Never, as before release 0.5.0.
+    Off,
+    /// As in a real cluster.
+    ByLoad,
+    /// All the time, until the clients are done.
+    Forced,
+}
+
+impl RaftGroups {
+    fn of(options: &Options) -> RaftGroups {
+        let has_one_check = options.garbage
+            || options.record_collection
+            || options.outage.is_some()
+            || options.scale.is_some();
+        let usual = if has_one_check { RaftGroups::ByLoad } else { RaftGroups::Forced };
+        options.raft_groups.unwrap_or(if options.original { RaftGroups::Off } else { usual })
+    }
+}
+
 static ARE_DRAWN: AtomicBool = AtomicBool::new(false);
 
 /// Sets the thresholds of the process. Call it before a node starts.
@@ -27,7 +49,7 @@ pub fn draw(options: &Options) -> Result<(), DrawError> {
 /// # Errors
 /// As for [`draw`].
 pub fn end_forced_regrouping(options: &Options) -> Result<(), DrawError> {
-    if options.raft_groups { apply(options, false) } else { Ok(()) }
+    if RaftGroups::of(options) == RaftGroups::Forced { apply(options, false) } else { Ok(()) }
 }
 
 fn apply(options: &Options, is_forced: bool) -> Result<(), DrawError> {
@@ -35,10 +57,12 @@ fn apply(options: &Options, is_forced: bool) -> Result<(), DrawError> {
         && crate::regions::node_count(options).is_none();
     let are_drawn = is_fast && !options.default_thresholds && !options.original;
     ARE_DRAWN.store(are_drawn, Ordering::Relaxed);
-    let mut pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);
-    if options.raft_groups {
-        pins = format!("kv.raft_groups.enabled=1,test.forced_regrouping={},{pins}", u8::from(is_forced));
-    }
+    let pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);
+    let pins = match RaftGroups::of(options) {
+        RaftGroups::Off => format!("kv.raft_groups.enabled=0,{pins}"),
+        RaftGroups::ByLoad => pins,
+        RaftGroups::Forced => format!("test.forced_regrouping={},{pins}", u8::from(is_forced)),
+    };
     Draw { seed: are_drawn.then_some(options.seed), pins }.apply()
 }
 

@@ -87,7 +87,7 @@ impl Command {
 pub struct Split {
     /// The existing range, which keeps the keys below the split key, and the other ranges of its Raft group.
     pub left: RangeDescriptor,
-    /// The new range, which starts at the split key.
+    /// The new range, which starts at the split key. After a leave its Raft group can have further ranges.
     pub right: RangeDescriptor,
 }
 
@@ -95,7 +95,7 @@ impl Split {
     /// Whether it divides the Raft group with this id.
     pub fn fits(&self, range: RangeId) -> bool {
         let Split { left, right } = self;
-        left.id == range && right.id != range && !right.is_grouped() && !left.overlaps(&right.span)
+        left.id == range && right.id != range && !left.shares_keys(right)
     }
 }
 

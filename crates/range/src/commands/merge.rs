@@ -132,7 +132,7 @@ fn freeze(eval: &mut Evaluation<'_>, merge: &Merge) -> Result<Response, KvError>
     if !merge.is_join && !is_allowed(eval, core.id)? {
         return Err(core.unavailable("it was split off on request"));
     }
-    core.served_span.write().begin_split(Span::all(), eval.command);
+    core.served_span.write().begin_split(Span::all().into(), eval.command);
     // Only now, so that no lock is granted after the check. A lost lock could make its transaction fail.
     if core.locks.held() > 0 {
         return Err(core.unavailable("transactions hold row locks in it"));

@@ -10,13 +10,15 @@
 //! No data moves: versions, intents, records and marks are found by key. The thresholds are kept by range id, so they
 //! are copied.
 //!
-//! The new range always has a Raft group of its own. A *leave* is a split that takes all keys of a guest.
+//! The new range always has a Raft group of its own. A *leave* is a split that takes any set of keys, so the new group can
+//! have several ranges (docs/internals/raft-groups.md).
 
 use std::sync::Arc;
 
+use base::version::Version;
 use base::{RangeId, Span};
 use proto::wire::replication::Split;
-use proto::{KvError, RangeDescriptor, Response, SplitRequest};
+use proto::{KvError, LeaveRequest, RangeDescriptor, Response, SpanSet, SplitRequest};
 use storage::Space;
 use storage::keys::{RangeState, mergeable_guest_key, range_state_key};
 
@@ -28,46 +30,98 @@ use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
 use crate::state::{MERGEABLE, put_threshold};
 
-struct SplitAt {
-    /// The right-hand side, up to the end of the range.
-    right: Span,
+struct SplitOff {
+    /// The keys of the new Raft group.
+    right: SpanSet,
     child: RangeId,
+    /// A leave has ids for further ranges, and the boundaries that it makes can be merged away again.
+    is_leave: bool,
 }
 
-pub(crate) async fn execute(core: &Arc<Core>, request: SplitRequest) -> Result<Response, KvError> {
-    divide(core, request, |range, at| range.span.start != *at).await
-}
-
-pub(crate) async fn leave(core: &Arc<Core>, request: SplitRequest) -> Result<Response, KvError> {
-    divide(core, request, |range, at| range.span.start == *at && !range.is_home()).await
-}
-
-/// `is_due` gets the range with the key of the request.
-async fn divide(
+pub(crate) async fn execute(
     core: &Arc<Core>,
     SplitRequest { at, child }: SplitRequest,
-    is_due: fn(&RangeDescriptor, &base::Key) -> bool,
 ) -> Result<Response, KvError> {
     core.chain.check()?;
     let range = core.served_span.read().range_at(&at)?;
-    if !is_due(&range, &at) {
-        // An earlier send of this command, or another request, has done it.
-        core.check_lease(core.now()?).await?;
-        return Ok(Response::Split(vec![range]));
+    if range.span.start == at {
+        return unchanged(core, range).await;
     }
-    core.write(&SplitAt { right: Span::new(at, range.span.end), child }).await
+    core.write(&SplitOff { right: Span::new(at, range.span.end).into(), child, is_leave: false }).await
 }
 
-impl Write for SplitAt {
+pub(crate) async fn leave(
+    core: &Arc<Core>,
+    LeaveRequest { spans, child }: LeaveRequest,
+) -> Result<Response, KvError> {
+    core.chain.check()?;
+    if !core.settings.version.is_active(Version::RELEASE_0_5) {
+        return Err(core.unavailable("ranges share a Raft group only from cluster version 8 on"));
+    }
+    let right = SpanSet::new(spans);
+    let first = right.spans().first().ok_or_else(|| KvError::Corrupt("a leave without keys".to_owned()))?;
+    let range = core.served_span.read().range_at(&first.start)?;
+    if range.divided(&right, child).is_none() {
+        return unchanged(core, range).await;
+    }
+    core.write(&SplitOff { right, child, is_leave: true }).await
+}
+
+/// The answer if an earlier send of the command, or another request, has changed the range.
+async fn unchanged(core: &Arc<Core>, range: RangeDescriptor) -> Result<Response, KvError> {
+    core.check_lease(core.now()?).await?;
+    Ok(Response::Split(vec![range]))
+}
+
+impl SplitOff {
+    /// The keys that no request may use until the command is applied.
+    fn guarded(&self) -> &[Span] {
+        let spans = self.right.spans();
+        if planted::on(Bug::LeaveGuardsFirstSpan) { &spans[..1] } else { spans }
+    }
+
+    /// Gives each boundary the mark that allows a merge. A home range has it by its id, and a guest by its first key.
+    fn mark_boundaries(
+        &self,
+        eval: &mut Evaluation<'_>,
+        before: &RangeDescriptor,
+        split: &Split,
+    ) -> Result<(), KvError> {
+        for range in split.left.each_range().chain(split.right.each_range()) {
+            let start = &range.span.start;
+            let is_new = before.range_at(start).is_some_and(|old| old.span.start != *start);
+            let mark = mergeable_guest_key(start.as_bytes());
+            let mut is_marked = is_new && self.is_leave;
+            if range.range_id() == self.child {
+                if eval.reader.snapshot().get(Space::Local, &mark).map_err(|e| eval.error(e))?.is_some() {
+                    eval.batch.delete(Space::Local, &mark);
+                    is_marked = true;
+                }
+                if is_marked {
+                    eval.batch.put(
+                        Space::Local,
+                        &range_state_key(self.child, RangeState::Mergeable),
+                        MERGEABLE,
+                    );
+                }
+            } else if is_marked {
+                eval.batch.put(Space::Local, &mark, MERGEABLE);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Write for SplitOff {
     fn latches(&self, set: &mut LatchSet) {
         if !planted::on(Bug::SplitWithoutLatches) {
-            set.span(&self.right, Mode::Exclusive);
+            self.guarded().iter().for_each(|span| set.span(span, Mode::Exclusive));
             set.whole_range(Mode::Exclusive);
         }
     }
 
     fn footprint(&self) -> Footprint {
-        Footprint { spans: vec![self.right.clone()], ..Footprint::default() }
+        Footprint { spans: self.guarded().to_vec(), ..Footprint::default() }
     }
 
     fn exclusive_until_applied(&self) -> bool {
@@ -81,20 +135,22 @@ impl Write for SplitAt {
             return Err(KvError::Corrupt(format!("{} exists already", self.child)));
         }
         let core = eval.core;
-        let (left, right) = {
+        let (before, split) = {
             let mut served_span = core.served_span.write();
-            served_span.begin_split(self.right.clone(), eval.command);
-            let now = &served_span.descriptor;
-            let rest = now.without_part(&self.right).ok_or_else(|| served_span.changed())?;
-            let (span, replicas, generation) = (self.right.clone(), now.replicas.clone(), now.generation + 1);
-            let child = RangeDescriptor { id: self.child, span, replicas, generation, raft_group: None };
-            (RangeDescriptor { generation, ..rest }, child)
+            served_span.begin_split(SpanSet::new(self.guarded().to_vec()), eval.command);
+            let before = served_span.descriptor.clone();
+            let sides = before.divided(&self.right, self.child);
+            // A split has only one id, and its range may have changed while it waited for its latches.
+            let fits = |(left, right): &(RangeDescriptor, RangeDescriptor)| {
+                self.is_leave || (!right.is_grouped() && left.guests().count() == before.guests().count())
+            };
+            let (left, right) = sides.filter(fits).ok_or_else(|| served_span.changed())?;
+            let next = |side| RangeDescriptor { generation: before.generation + 1, ..side };
+            let split = Split { left: next(left), right: next(right) };
+            (before, split)
         };
-        let mark = mergeable_guest_key(self.right.start.as_bytes());
-        if eval.reader.snapshot().get(Space::Local, &mark).map_err(|e| eval.error(e))?.is_some() {
-            eval.batch.delete(Space::Local, &mark);
-            eval.batch.put(Space::Local, &range_state_key(self.child, RangeState::Mergeable), MERGEABLE);
-        }
+        self.mark_boundaries(eval, &before, &split)?;
+        let Split { left, right } = split;
         if !planted::on(Bug::SplitForgetsThresholds) {
             let now = *core.thresholds.lock();
             put_threshold(&mut eval.batch, self.child, RangeState::GcThreshold, now.gc);
@@ -114,7 +170,7 @@ impl Core {
         let core = self.clone();
         Box::new(move || {
             let Split { left, right } = *split;
-            let (gone, child) = (right.span.clone(), right.id);
+            let (gone, child) = (right.key_set(), right.id);
             let changed = {
                 let mut served_span = core.served_span.write();
                 served_span.cut(left, right);

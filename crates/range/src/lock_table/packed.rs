@@ -11,7 +11,7 @@ use base::key_map::KeyMap;
 use base::memory::{Account, OutOfMemory, Reservation};
 use base::{Key, TxnId};
 use datum::error::sqlstate;
-use proto::{Grant, KvError, LockNumbers, LockStrength, TxnRef};
+use proto::{Grant, KvError, LockNumbers, LockStrength, SpanSet, TxnRef};
 use tokio::time::Instant;
 
 use super::grants::Grants;
@@ -110,13 +110,14 @@ impl PackedLocks {
         }
     }
 
-    /// Removes the locks in a span, and returns them.
-    pub(super) fn split_off(&mut self, span: &base::Span, account: &Account) -> PackedLocks {
+    /// Removes the locks of these keys, and returns them.
+    pub(super) fn split_off(&mut self, keys: &SpanSet, account: &Account) -> PackedLocks {
         let mut upper = PackedLocks::new(self.txn.clone(), account);
-        upper.keys = self.keys.split_off(&span.start);
-        // Those in the later ranges of the Raft group stay.
-        for (key, class) in upper.keys.split_off(&span.end).iter() {
-            self.keys.insert(&key, class);
+        let Some(first) = keys.spans().first() else { return upper };
+        upper.keys = self.keys.split_off(&first.start);
+        for (key, class) in upper.keys.split_off(&first.end).iter() {
+            let side = if keys.contains(key.as_bytes()) { &mut upper.keys } else { &mut self.keys };
+            side.insert(&key, class);
         }
         upper.classes = self.classes.iter().map(|class| Class { count: 0, ..class.clone() }).collect();
         for (_, class) in upper.keys.iter() {

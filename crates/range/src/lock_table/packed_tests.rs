@@ -95,7 +95,7 @@ async fn a_split_divides_packed_locks() {
     let child = packing_after(10);
     hold(&parent, &txn(1, 1), 0..1000).await.unwrap();
     let (locks, packed) =
-        parent.split_off(&base::Span::new(row(300), Key::MAX), RangeId(2), &KvError::DiskFull);
+        parent.split_off(&base::Span::new(row(300), Key::MAX).into(), RangeId(2), &KvError::DiskFull);
     let handoff = crate::lease_handoff::HandoffState::new(RangeId(1), Timestamp::ZERO, locks, packed);
     parent.handoffs.begin(RangeId(2), &child, Some(handoff));
     assert_eq!((parent.held(), child.held()), (300, 700));

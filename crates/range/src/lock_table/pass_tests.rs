@@ -98,7 +98,7 @@ async fn locks_are_passed_in_a_range_that_was_split_off() {
         let child =
             Arc::new(LockTable::new(RangeId(2), Arc::default(), handoffs.clone(), &Settings::default()));
         let (locks, packed) =
-            parent.split_off(&base::Span::new(row(5), Key::MAX), RangeId(2), &KvError::DiskFull);
+            parent.split_off(&base::Span::new(row(5), Key::MAX).into(), RangeId(2), &KvError::DiskFull);
         handoffs.put(RangeId(2), HandoffState::new(RangeId(1), Timestamp::ZERO, locks, packed));
         let begin_child = || handoffs.begin(RangeId(2), &child, handoffs.take(RangeId(2)));
         if child_begins_first {

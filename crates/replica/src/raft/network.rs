@@ -171,6 +171,8 @@ const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(2);
 /// A snapshot that waits for its turn keeps old data and the log. After this time a newer one takes its place.
 const TURN_WAIT_MAX: Duration = Duration::from_secs(60);
+/// A snapshot outlasts a broken connection for as long as it has taken so far, up to this time.
+const RESUMED_WITHIN: Duration = Duration::from_secs(120);
 /// How long the receiver may take to install the pieces: gigabytes are written a second time.
 const INSTALL_WAIT_MAX: Duration = Duration::from_secs(900);
 
@@ -589,6 +591,21 @@ impl Peer {
         }
     }
 
+    /// Repeats the piece until it gets an answer, or the `patience` ends. The receiver takes a piece only once.
+    async fn send_piece(&self, piece: Piece, patience: Duration) -> Result<Response, Unreachable<Types>> {
+        let (Piece { id, number, writes }, mut until) = (piece, None);
+        loop {
+            let answer =
+                self.call(Request::Piece(Piece { id, number, writes: writes.clone() }), REPLY_WAIT_MAX).await;
+            let next = tokio::time::Instant::now() + RETRY_PAUSE_MAX;
+            if answer.is_ok() || next > *until.get_or_insert(next - RETRY_PAUSE_MAX + patience) {
+                return answer;
+            }
+            base::sometimes!("a snapshot waited for its connection");
+            tokio::time::sleep_until(next).await;
+        }
+    }
+
     /// Sends a snapshot piece by piece.
     async fn send_snapshot(
         &self,
@@ -607,6 +624,7 @@ impl Peer {
         let sending = self.log_retention.sends(self.node, pieces.applied.last.map_or(0, |last| last.index));
         let turns = self.snapshot_rate.turns(self.node);
         let mut turn = turns.try_acquire().ok();
+        let mut begun = None;
         loop {
             let cut = move || {
                 let piece = pieces.next();
@@ -630,7 +648,8 @@ impl Peer {
             let writes = Bytes::from(piece.into_bytes());
             self.snapshot_rate.pay(writes.len()).await;
             listed.sent(writes.len());
-            match self.call(Request::Piece(Piece { id, number, writes }), REPLY_WAIT_MAX).await? {
+            let patience = begun.get_or_insert_with(tokio::time::Instant::now).elapsed().min(RESUMED_WITHIN);
+            match self.send_piece(Piece { id, number, writes }, patience).await? {
                 Response::Piece(true) => number += 1,
                 Response::Piece(false) => {
                     return Err(Unreachable::from_string("the snapshot has to start again"));

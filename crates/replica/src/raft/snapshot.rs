@@ -125,6 +125,9 @@ impl Pieces {
         let applied = Applied::decode(&get(RangeState::Applied)?)?;
         let descriptor = RangeDescriptor::decode(&get(RangeState::Descriptor)?)?;
         let mut left = range_spans(range, descriptor.spans());
+        if Bugs::default().has(Bug::SnapshotWithoutGuests) {
+            left = range_spans(range, std::slice::from_ref(&descriptor.span));
+        }
         if Bugs::default().has(Bug::SnapshotWithoutRecords) {
             left.retain(|span| span.part < 2);
         }

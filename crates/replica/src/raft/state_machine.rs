@@ -317,6 +317,7 @@ impl StateMachine {
             ..side.clone()
         };
         let split = Split { left: side(left), right: side(right) };
+        self.neighbours.expect_guests(&split.left);
         put_split(batch, &split);
         let Split { left, right } = split;
         let key = keys::range_state_key(right.id, RangeState::Applied);

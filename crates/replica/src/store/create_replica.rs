@@ -178,13 +178,23 @@ impl Store {
     /// copy.
     fn has_missed_split(&self, range: &RangeDescriptor) -> bool {
         let skipped = || self.missing_of(range.id, |parent| self.0.get(parent).is_some()).unwrap_or_default();
-        self.has_deleted_parent(range) || lies_within(range, &skipped())
+        self.has_deleted_parent(range) || self.was_deleted_or(range, skipped())
     }
 
     /// The part of [`Store::has_missed_split`] that does not read the state of all ranges.
     fn has_deleted_parent(&self, range: &RangeDescriptor) -> bool {
-        !self.0.has_lost_log.load(Ordering::Acquire)
-            && self.0.deleted.lock().values().any(|had| lies_within(range, had.spans()))
+        self.was_deleted_or(range, Vec::new())
+    }
+
+    /// Whether deleted replicas have had all keys of a range that are not `skipped`. After a join, a leave can take keys
+    /// that several replicas have had here.
+    fn was_deleted_or(&self, range: &RangeDescriptor, mut skipped: Vec<Span>) -> bool {
+        if !self.0.has_lost_log.load(Ordering::Acquire) {
+            let deleted = self.0.deleted.lock();
+            let parents = deleted.values().flat_map(|had| had.spans());
+            skipped.extend(parents.filter(|span| range.overlaps(span)).cloned());
+        }
+        lies_within(range, SpanSet::new(skipped).spans())
     }
 
     /// Whether replicas here have all keys that were lost by the ranges which `counts` accepts. The claim of a snapshot is

@@ -69,8 +69,8 @@ impl Store {
     pub(super) fn is_log_kept(&self, replica: &Replica) -> bool {
         let shared = &self.0.shared;
         let is_small = |range_bytes: u64| {
-            replica.log_bytes()
-                <= range_bytes.min(shared.config.log_bytes_kept).max(shared.config.log_bytes_max)
+            let bytes = replica.log_bytes();
+            bytes <= shared.config.log_bytes_max || (bytes <= range_bytes && replica.may_keep_log())
         };
         !self.awaited_members(replica).is_empty()
             && self.size(replica.range()).is_ok_and(is_small)

@@ -5,8 +5,8 @@ use std::time::Duration;
 use base::version::Version;
 use base::{Key, NodeId, RangeId, Span};
 use proto::{
-    KvError, LockOptions, LockRequest, LockStrength, LockWait, Merge, MergeRequest, RangeDescriptor, Request,
-    Response, SplitRequest,
+    KvError, LeaveRequest, LockOptions, LockRequest, LockStrength, LockWait, Merge, MergeRequest,
+    RangeDescriptor, Request, Response,
 };
 use storage::{Engine as _, Space};
 
@@ -27,8 +27,11 @@ fn key(text: &str) -> Key {
     Key::from(text.as_bytes())
 }
 
-fn leave(at: &str, child: u64) -> Request {
-    Request::Leave(SplitRequest { at: key(at), child: RangeId(child) })
+/// Each span has two letters. A dot stands for the end of all keys.
+fn leave(spans: &str, child: u64) -> Request {
+    let end = |letter: &str| if letter == "." { Key::MAX } else { key(letter) };
+    let spans = spans.split(' ').map(|span| Span::new(key(&span[..1]), end(&span[1..]))).collect();
+    Request::Leave(LeaveRequest { spans, child: RangeId(child) })
 }
 
 impl Cluster {
@@ -125,8 +128,8 @@ async fn a_guest_leaves_with_its_locks_and_reads_and_the_home_range_stays() {
     tokio::time::sleep(Duration::from_millis(500)).await;
     let read_ts = now();
     store.send(P, get("h")).await.unwrap();
-    for (at, child) in [("p", 6), ("q", 7), ("g", 8)] {
-        store.send(P, leave(at, child)).await.unwrap();
+    for (spans, child) in [("pt", 6), ("gn", 7), ("gm", 8)] {
+        store.send(P, leave(spans, child)).await.unwrap();
     }
     assert!(matches!(cluster.send(RangeId(8), write).await.1, Response::Committed(at) if at > read_ts));
     for (group, row) in [(RangeId(8), "g"), (P, "t")] {
@@ -136,6 +139,72 @@ async fn a_guest_leaves_with_its_locks_and_reads_and_the_home_range_stays() {
     cluster.send(P, split("r", RangeId(9))).await;
     assert_eq!(cluster.ranges_on(leader), [(1, 1), (8, 8), (3, 3), (4, 4), (9, 9), (5, 4)]);
     assert_eq!([8, 9].map(|id| store.is_mergeable(RangeId(id)).unwrap()), [true, false]);
+    cluster.network.shutdown().await;
+}
+
+/// A follower gets the leave by its log, or by the snapshots of both groups (RG8).
+#[tokio::test(start_paused = true)]
+async fn the_same_part_of_several_ranges_leaves_with_one_entry() {
+    for is_outrun in [false, true] {
+        let (cluster, leader) = Cluster::with_five_ranges(Bugs::default(), SHORT_LOGS).await;
+        let (store, follower, child) = (cluster.store(leader), other_than(leader), RangeId(10));
+        cluster.join(leader, G, P).await;
+        cluster.send(G, commit(&["h", "j", "q", "s"])).await;
+        assert!(cluster.catches_up(follower, leader).await);
+        if is_outrun {
+            cluster.network.block_range(follower, G);
+        }
+        let before = store.applied(G).unwrap();
+        store.send(G, leave("hi qr", child.0)).await.unwrap();
+        assert_eq!(store.applied(G), Some(before + 1));
+        cluster.send(child, commit(&["h1", "q1"])).await;
+        assert!(matches!(store.send(G, commit(&["g", "q"])).await, Err(KvError::RangeChanged { .. })));
+        cluster.outrun(G, "s").await;
+        cluster.network.heal();
+        cluster.send(G, commit(&["j"])).await;
+        cluster.send(child, commit(&["q"])).await;
+        assert!(cluster.catches_up(follower, leader).await);
+        for node in [leader, follower] {
+            let ranges = [(1, 1), (2, 2), (10, 10), (11, 2), (3, 3), (4, 2), (13, 10), (12, 2), (5, 5)];
+            assert_eq!(cluster.ranges_on(node), ranges);
+            let groups = cluster.store(node).ranges_of_keys(&["h", "j", "q", "s"].map(key));
+            assert_eq!(groups, [child, G, child, G].map(Some));
+        }
+        assert!(store.is_mergeable(child).unwrap());
+        cluster.network.shutdown().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_snapshot_goes_on_after_a_broken_connection() {
+    let (mut cluster, leader) = Cluster::with_five_ranges(Bugs::default(), SHORT_LOGS).await;
+    cluster.join(leader, G, P).await;
+    cluster.snapshot_rate = 100_000;
+    cluster.crash(&NODES).await;
+    let (leader, _) = cluster.send(G, commit(&["g"])).await;
+    let (store, follower) = (cluster.store(leader), other_than(leader));
+    cluster.network.block_range(follower, G);
+    cluster.outrun(G, &"q".repeat(30_000)).await;
+    cluster.network.heal();
+    cluster.send(G, commit(&["g"])).await;
+    let sent = || store.snapshots_sent().first().map(|progress| (progress.began, progress.bytes));
+    while sent().is_none_or(|(_, bytes)| bytes < 3_000_000) {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let (began, _) = sent().unwrap();
+    cluster.network.block_range(follower, G);
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    assert_eq!(sent().map(|(began, _)| began), Some(began));
+    cluster.network.heal();
+    assert!(cluster.catches_up(follower, leader).await);
+    cluster.network.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_range_gets_guests_below_cluster_version_8() {
+    let cluster = Cluster::start_with(Bugs::default(), LONG_LOGS).await;
+    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+    assert!(matches!(cluster.store(leader).send(R1, leave("gm", 6)).await, Err(KvError::Unavailable { .. })));
     cluster.network.shutdown().await;
 }
 
@@ -156,7 +225,7 @@ async fn a_snapshot_can_skip_a_join_and_a_leave() {
         assert!(cluster.all_ready(&merge, true).await);
         cluster.network.block_range(follower, G);
         cluster.send(G, Request::Merge(MergeRequest::Commit(merge, mark))).await;
-        cluster.send(G, leave("m", 6)).await;
+        cluster.send(G, leave("mp", 6)).await;
         cluster.outrun(G, "u").await;
         cluster.network.heal();
         cluster.send(G, commit(&["g"])).await;
@@ -183,8 +252,8 @@ async fn a_node_returns_to_two_groups_that_have_exchanged_guests() {
         for group in [G, M] {
             set_voters(&cluster, group, &[leader, other_than(away)]).await;
         }
-        cluster.send(G, leave("p", 6)).await;
-        cluster.send(M, leave("t", 7)).await;
+        cluster.send(G, leave("pt", 6)).await;
+        cluster.send(M, leave("t.", 7)).await;
         cluster.join(leader, G, RangeId(7)).await;
         cluster.join(leader, M, RangeId(6)).await;
         cluster.outrun(G, "u").await;

@@ -131,6 +131,8 @@ pub(super) struct Cluster {
     bugs: Bugs,
     /// The cluster version of all nodes. It begins as the oldest one.
     pub(super) version: ClusterVersion,
+    /// In bytes per second, for the nodes that are opened from now on.
+    pub(super) snapshot_rate: u64,
 }
 
 pub(super) const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -144,7 +146,8 @@ impl Cluster {
     pub(super) async fn start_with(bugs: Bugs, log_bytes: (u64, u64)) -> Cluster {
         let disks = NODES.map(|_| Disks::default()).to_vec();
         let version = ClusterVersion::new(Version::OLDEST);
-        let cluster = Cluster { network: TestNetwork::default(), disks, log_bytes, bugs, version };
+        let cluster =
+            Cluster { network: TestNetwork::default(), disks, log_bytes, bugs, version, snapshot_rate: 0 };
         for node in NODES {
             cluster.open(node).await;
         }
@@ -153,7 +156,7 @@ impl Cluster {
 
     pub(super) async fn open(&self, node: NodeId) -> Store {
         let mut setup = Setup { real: true, bugs: self.bugs.clone(), ..self.network.setup(node) };
-        setup.version = self.version.clone();
+        (setup.version, setup.config.snapshot_bytes_per_second) = (self.version.clone(), self.snapshot_rate);
         (setup.config.log_bytes_max, setup.config.log_bytes_flush) = self.log_bytes;
         self.network.open_as(setup, &self.disks[node.0 as usize - 1]).await
     }

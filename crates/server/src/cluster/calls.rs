@@ -229,6 +229,8 @@ calls! {
     /// [`Call::ReadyToMerge`] for a join of two Raft groups.
     ReadyToJoin ready_to_join(merge: Box<Merge>, frozen: bool) -> bool, (V8, Purpose::Placement)
         => node.store().is_ready_to_merge(&Merge { is_join: true, ..*merge }, frozen).await;
+    /// Keys that transactions of the node have used together. The caller is the planner.
+    Footprints footprints -> Vec<Vec<Key>>, (V8, Purpose::Placement) => node.mover.overview.ties().footprints();
 }
 
 impl Call {

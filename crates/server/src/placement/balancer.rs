@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::version::Version;
-use base::{NodeId, ProcessId, RangeId};
+use base::{Key, NodeId, ProcessId, RangeId};
 use catalog::zone::ZoneMap;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use proto::{BoxFuture, RangeEvent};
@@ -15,14 +15,16 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Coordinator;
 
-use super::cuts::Profile;
+use super::alignment::AlignedIndexes;
 use super::departures::{self, Departure, Departures};
+use super::forced_regrouping::{ForcedRegrouping, IS_FORCED};
 use super::mover::Mover;
 use super::overview::{NodeSummary, Summary};
-use super::plan::{Change, Move, View, plan, relief};
+use super::plan::{Change, Cut, Division, Move, Reason, View, plan, relief};
 use super::queue::{MoveQueue, QUEUED_MAX};
-use super::raft_groups::{self, Leave, Regrouping};
+use super::raft_groups::{self, Half, Regrouping};
 use super::range_log::Action;
+use super::slices::Slicer;
 use super::survey::{self, ANSWERED_WITHIN, History, Survey};
 use super::ties::Ties;
 use super::trials::Trials;
@@ -32,7 +34,7 @@ use crate::ranges::{FIRST_RANGE, Ranges};
 
 /// The interval between two plans.
 const PLAN_EVERY: Duration = Duration::from_secs(5);
-/// The same while a trial has moves left.
+/// The same while a trial has moves left, or Raft groups change.
 const PLAN_TRIAL_EVERY: Duration = Duration::from_secs(1);
 /// A plan looks at each range. If it has nothing to do, the next one comes later by this much for each range …
 const DELAY_PER_RANGE: Duration = Duration::from_millis(5);
@@ -66,16 +68,17 @@ type Running = FuturesUnordered<BoxFuture<'static, (Move, Result<(), String>)>>;
 struct Memory {
     running: Running,
     queue: MoveQueue,
-    /// The splits of a trial.
-    splitting: Option<AbortOnDropHandle<()>>,
+    /// Splits and leaves.
+    dividing: Option<AbortOnDropHandle<()>>,
     /// Moves that have failed, and when. They are not repeated at once.
     failed: Vec<(Move, Instant)>,
     survey: Survey,
     history: History,
     trials: Trials,
     regrouping: Regrouping,
-    /// The leaves of ranges from their Raft groups.
-    leaving: Option<AbortOnDropHandle<()>>,
+    forced: ForcedRegrouping,
+    /// Whether the last plan has changed Raft groups.
+    is_regrouping: bool,
     ties: Ties,
     replaced: BTreeMap<NodeId, ProcessId>,
     /// How long the last plan took.
@@ -108,7 +111,8 @@ impl Balancer {
     /// Waits for the next plan. Meanwhile moves are carried out.
     async fn wait(&self, memory: &mut Memory) {
         let pause = PLAN_AFTER_MOVE.max(memory.took * PAUSE_PER_PLAN).min(PLAN_EVERY);
-        let interval = if memory.trials.is_moving() { PLAN_TRIAL_EVERY.max(pause) } else { PLAN_EVERY };
+        let is_busy = memory.trials.is_moving() || std::mem::take(&mut memory.is_regrouping);
+        let interval = if is_busy { PLAN_TRIAL_EVERY.max(pause) } else { PLAN_EVERY };
         let interval = interval + std::mem::take(&mut memory.delay);
         let mut next =
             Instant::now() + interval.min(self.limits.with_settings().merge_after.max(PLAN_AFTER_MOVE));
@@ -192,6 +196,8 @@ impl Balancer {
         }
         view.moving = memory.queue.running().to_vec();
         view.queued_max = QUEUED_MAX.get();
+        view.shares_groups =
+            raft_groups::ENABLED.get() && peers.network().version().is_active(Version::RELEASE_0_5);
         overview
             .set_costs(view.ranges.iter().filter_map(|(id, range)| Some((*id, range.cost?.lead))).collect());
         memory.took = begun.elapsed();
@@ -214,10 +220,14 @@ impl Balancer {
         }
         self.assign_groups(&mut view, memory).await;
         self.advance_trials(&mut view, memory).await;
-        let is_regrouping = self.regroup(&mut view, &zones, memory);
+        let mut divisions = self.regroup(&mut view, &zones, memory).await;
+        memory.is_regrouping =
+            !divisions.is_empty() || view.moving.iter().any(|step| step.reason == Reason::Join);
+        divisions.extend(view.divisions());
+        self.divide(divisions, memory);
         let begun = Instant::now();
         memory.failed.retain(|(step, at)| at.elapsed() < retry_after(step));
-        let mut is_idle = view.moving.is_empty() && !memory.trials.is_active() && !is_regrouping;
+        let mut is_idle = view.moving.is_empty() && !memory.trials.is_active() && !memory.is_regrouping;
         for step in plan(&view) {
             let Some(range) = view.ranges.get(&step.range) else { continue };
             if memory.failed.iter().any(|(failed, _)| *failed == step) {
@@ -229,6 +239,7 @@ impl Balancer {
                     memory.trials.measure_anew();
                 }
             }
+            memory.is_regrouping |= step.reason == Reason::Join;
             memory.queue.push(range.leader, step);
             is_idle = false;
         }
@@ -241,7 +252,7 @@ impl Balancer {
         Ok(())
     }
 
-    /// Begins or judges a trial, and splits ranges for it. The plan makes its other steps.
+    /// Begins or judges a trial, and gives the view its targets.
     async fn advance_trials(&self, view: &mut View, memory: &mut Memory) {
         if tracing::enabled!(tracing::Level::DEBUG) && view.usages().any(|(_, usage)| usage.is_full()) {
             let nodes: Vec<_> = view.usages().collect();
@@ -251,77 +262,85 @@ impl Balancer {
             tracing::debug!(view.complete, "a node is full: {nodes:.3?}; hot ranges: {hot:.3?}");
         }
         if memory.trials.observe(view, &memory.ties, Instant::now()) {
-            let mut asking = Vec::new();
-            for id in relief::split_candidates(view, &memory.trials.barred(view)) {
-                asking.push(self.profile(view, id));
-            }
-            let profiles: BTreeMap<RangeId, Profile> =
-                futures::future::join_all(asking).await.into_iter().flatten().collect();
-            memory.trials.begin(view, &memory.ties, &profiles, Instant::now());
+            let candidates = relief::split_candidates(view, &memory.trials.barred(view));
+            let slicers = self.slicers(view, candidates).await;
+            memory.trials.begin(view, &memory.ties, &slicers, Instant::now());
         }
         memory.trials.mark(view);
-        let splits = view.splits();
-        if splits.is_empty() || memory.splitting.as_ref().is_some_and(|task| !task.is_finished()) {
+    }
+
+    /// Begins these splits and leaves, unless earlier ones still run.
+    fn divide(&self, divisions: Vec<Division>, memory: &mut Memory) {
+        if divisions.is_empty() || memory.dividing.as_ref().is_some_and(|task| !task.is_finished()) {
             return;
         }
-        let (here, ranges) = (self.here.clone(), self.ranges.clone());
+        let (Mover { store, overview, .. }, ranges) = (self.here.clone(), self.ranges.clone());
         let task = tokio::spawn(async move {
-            // From the right, so that each new range is final and can move at once.
-            for (range, at, reason) in splits.into_iter().rev() {
-                let reason = reason.text().to_owned();
+            for Division { range, cut, reason } in divisions {
                 if let Err(error) =
-                    splitter::split(&here.store, &ranges, &here.overview, range, at, reason).await
+                    splitter::divide(&store, &ranges, &overview, range, cut, reason.to_owned()).await
                 {
                     tracing::info!(%range, %error, "cannot split a range now");
                     return;
                 }
             }
         });
-        memory.splitting = Some(AbortOnDropHandle::new(task));
+        memory.dividing = Some(AbortOnDropHandle::new(task));
     }
 
-    /// Notes which Raft groups should join, and lets ranges leave theirs. Returns whether there is any such change.
-    fn regroup(&self, view: &mut View, zones: &ZoneMap, memory: &mut Memory) -> bool {
-        if !self.here.peers.network().version().is_active(Version::RELEASE_0_5) {
-            return false;
+    /// Notes which Raft groups should join, and returns what must leave them.
+    async fn regroup(&self, view: &mut View, zones: &ZoneMap, memory: &mut Memory) -> Vec<Division> {
+        let forced = IS_FORCED.get().then(|| memory.forced.ties(view, &memory.ties));
+        let (ties, idle_after) =
+            (forced.as_ref().unwrap_or(&memory.ties), self.limits.with_settings().merge_after);
+        let mut advice = memory.regrouping.advise(view, (zones, ties), idle_after, Instant::now());
+        if forced.is_some() {
+            let leaves = memory.forced.leaves(view, &self.here.overview.ties().footprints().concat());
+            for groups in &mut view.joins {
+                groups.retain(|id| leaves.iter().all(|leave| leave.range != *id));
+            }
+            advice.divisions.extend(leaves);
         }
-        let idle_after = self.limits.with_settings().merge_after;
-        let leaves = memory.regrouping.advise(view, (zones, &memory.ties), idle_after, Instant::now());
-        let has_leaves = !leaves.is_empty();
-        if has_leaves && memory.leaving.as_ref().is_none_or(|task| task.is_finished()) {
-            let (here, ranges) = (self.here.clone(), self.ranges.clone());
-            let task = tokio::spawn(async move {
-                for Leave { range, start, reason } in leaves {
-                    tracing::info!(%range, reason, "a range leaves its Raft group");
-                    let error = ranges.leave(&start).await.err().map(|error| error.to_string());
-                    let (at, node, has_failed) = (here.store.wall_time(), here.store.node(), error.is_some());
-                    let (change, reason) = ("leave the Raft group".to_owned(), reason.to_owned());
-                    let event = RangeEvent { at, node, range, change, key: Some(start), reason, error };
-                    here.overview.log().add(Action::Split, event);
-                    if has_failed {
-                        return;
-                    }
-                    base::sometimes!("a range left its Raft group");
-                }
-            });
-            memory.leaving = Some(AbortOnDropHandle::new(task));
+        let slicers = self.slicers(view, advice.halves.iter().map(|half| half.group).collect()).await;
+        for Half { group: range, by_value, reason } in advice.halves {
+            let half = slicers.get(&range).map(|slicer| Cut::Leave(slicer.half(by_value)));
+            advice.divisions.extend(half.map(|cut| Division { range, cut, reason }));
         }
-        has_leaves || !view.joins.is_empty()
+        advice.divisions
     }
 
-    /// Asks a leaseholder which keys the requests to its range use.
-    async fn profile(&self, view: &View, id: RangeId) -> Option<(RangeId, Profile)> {
-        let range = view.ranges.get(&id)?;
-        let samples: Vec<KeySample> = if range.leader == self.here.store.node() {
-            survey::key_samples(&self.here, id)
-        } else {
-            let call = Call::key_samples(id);
-            let asking = self.here.peers.call_around(range.leader, &call);
-            tokio::time::timeout(ANSWERED_WITHIN, asking).await.ok()?.ok()?
+    /// Asks the leaseholders which keys the requests to these ranges use.
+    async fn slicers(&self, view: &View, ids: Vec<RangeId>) -> BTreeMap<RangeId, Slicer> {
+        let aligned = &match view.shares_groups && !ids.is_empty() {
+            true => AlignedIndexes::of(&self.footprints().await),
+            false => AlignedIndexes::default(),
         };
-        let profile = splitter::profile(&range.span, &samples);
-        tracing::debug!(range = %id, samples = samples.len(), halves = ?profile.parts(2), "a range may be split");
-        Some((id, profile))
+        let asking = ids.into_iter().map(|id| async move {
+            let range = view.ranges.get(&id)?;
+            let samples: Vec<KeySample> = if range.leader == self.here.store.node() {
+                survey::key_samples(&self.here, id)
+            } else {
+                let call = Call::key_samples(id);
+                let asking = self.here.peers.call_around(range.leader, &call);
+                tokio::time::timeout(ANSWERED_WITHIN, asking).await.ok()?.ok()?
+            };
+            let aligned = if raft_groups::allows_groups(&range.zone) { aligned.clone() } else { AlignedIndexes::default() };
+            let slicer = Slicer::new(range, &samples, aligned, splitter::profile);
+            tracing::debug!(range = %id, samples = samples.len(), halves = ?slicer.slices(2), "a range may be split");
+            Some((id, slicer))
+        });
+        futures::future::join_all(asking).await.into_iter().flatten().collect()
+    }
+
+    /// Those of the nodes that answer.
+    async fn footprints(&self) -> Vec<Vec<Key>> {
+        let Mover { peers, overview, .. } = &self.here;
+        let call = &Call::footprints();
+        let asking = peers.live().into_iter().map(|node| async move {
+            tokio::time::timeout(ANSWERED_WITHIN, peers.call_around(node, call)).await.ok()?.ok()
+        });
+        let answers = futures::future::join_all(asking).await;
+        answers.into_iter().flatten().flatten().chain(overview.ties().footprints()).collect()
     }
 
     /// Notes the group of each range. While a range or an answer is missing, the groups stay as they were (GR2).
@@ -331,8 +350,9 @@ impl Balancer {
         if is_active
             && view.complete
             && !memory.trials.is_moving()
-            && (view.nodes.len() > 1 || raft_groups::ENABLED.get())
-            && view.ranges.len() > 1
+            && (view.nodes.len() > 1 || view.shares_groups)
+            // The ties of one range are empty, but the gateways note their footprints when they are asked.
+            && (view.ranges.len() > 1 || (view.shares_groups && relief::is_needed(view)))
             && let Some(ties) = self.ties(view).await
         {
             history.groups = Some(groups::assign(view, &ties, history.groups.as_ref()));

@@ -32,7 +32,7 @@ use std::sync::Arc;
 
 use base::{NodeId, RangeId, Span};
 use catalog::zone::Zone;
-use proto::{RangeDescriptor, RangeLoad};
+use proto::{RangeDescriptor, RangeLoad, SpanSet};
 use serde::{Deserialize, Serialize};
 
 use super::cost::Cost;
@@ -41,7 +41,7 @@ use super::usage::Usage;
 use crate::settings::{MERGES, REBALANCES};
 use draft::Draft;
 pub(super) use leaders::load;
-pub use targets::Target;
+pub use targets::{Cut, Division, Target};
 
 /// PL6: only a trial brings work to a node that would then use more than this share of its cores.
 const FITS_UP_TO: f64 = 0.7;
@@ -62,7 +62,7 @@ pub fn plan(view: &View) -> Vec<Move> {
     draft.fit_zones();
     draft.lead_where_preferred();
     draft.approach_targets(view);
-    draft.join_raft_groups(&view.joins);
+    draft.join_raft_groups(view);
     let rebalances = view.complete && REBALANCES.get();
     if rebalances {
         draft.gather_groups();
@@ -97,10 +97,14 @@ pub struct View {
     pub is_measured: bool,
     /// Where a trial wants some ranges.
     pub targets: Vec<Target>,
-    /// The Raft groups with several ranges. Each is listed in `ranges` with the keys of its home range.
+    /// The ranges of this trial and of recent ones.
+    pub tried: BTreeSet<RangeId>,
+    /// Whether the setting and the cluster version let ranges share Raft groups.
+    pub shares_groups: bool,
+    /// The Raft groups with several ranges. Each is one entry of `ranges`.
     pub raft_groups: BTreeMap<RangeId, RangeDescriptor>,
-    /// The Raft groups that should become one, the most urgent first.
-    pub joins: Vec<(RangeId, RangeId)>,
+    /// Lists of Raft groups that should become one, on the nodes of the first.
+    pub joins: Vec<Vec<RangeId>>,
     /// How many replicas may be planned for a node beyond those that move at once.
     pub queued_max: usize,
 }
@@ -175,6 +179,8 @@ pub struct RangeView {
     pub cost: Option<Cost>,
     /// Its keys.
     pub span: Span,
+    /// The keys of the other ranges in its Raft group.
+    pub guests: Vec<Span>,
     /// Its zone.
     pub zone: Arc<Zone>,
     /// It has had few requests for long, and lies in one zone.
@@ -183,11 +189,23 @@ pub struct RangeView {
     pub mergeable: bool,
     /// Transactions use it together with the other ranges of this group.
     pub group: Option<RangeId>,
+    /// Most of its requests come from the node of its leaseholder.
+    pub is_with_clients: bool,
     /// It is busy or in a group, and its leadership has moved a short time ago.
     pub moved_recently: bool,
 }
 
 impl RangeView {
+    /// The keys of each range in its Raft group.
+    pub fn spans(&self) -> impl Iterator<Item = &Span> {
+        std::iter::once(&self.span).chain(&self.guests)
+    }
+
+    /// All keys of its Raft group.
+    pub fn keys(&self) -> SpanSet {
+        self.spans().cloned().collect()
+    }
+
     /// Whether a node has a voter or a non-voter.
     pub fn is_on(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.non_voters.contains(&node)

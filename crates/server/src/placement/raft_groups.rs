@@ -2,50 +2,59 @@
 //!
 //! A commit within one Raft group is one log entry. docs/internals/raft-groups.md has the rules.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::{Key, RangeId, Span};
+use base::{NodeId, RangeId};
+use catalog::KeyOwner;
 use catalog::zone::{Zone, ZoneMap};
 use proto::RangeDescriptor;
 use tokio::time::Instant;
 
 use super::fit;
-use super::plan::{RangeView, View, load};
+use super::plan::{Cut, Division, RangeView, View, load};
 use super::ties::Ties;
 
 base::threshold! {
-    /// Whether ranges that transactions use together share a Raft group. This is experimental.
-    pub(crate) ENABLED: bool = false, Switch "kv.raft_groups.enabled", settable false..=true, pinned false..=true;
-    /// The size above which ranges leave their Raft group. A new replica must copy a whole group in one go.
+    /// Whether ranges that transactions use together share a Raft group.
+    pub(crate) ENABLED: bool = true, Switch "kv.raft_groups.enabled", settable false..=true, pinned false..=true;
+    /// The size above which a Raft group is divided. Its replicas move as a whole.
     BYTES_MAX: u64 = 4 << 30, Bytes "kv.raft_groups.max_bytes", settable (1 << 20)..=(64 << 30);
-    /// Whether Raft groups join and ranges leave all the time, whatever their load is.
-    IS_FORCED: bool = false, Switch "test.forced_regrouping", pinned false..=true;
 }
 
 /// Each join and each leave writes the list of a group's ranges into the log.
-const RANGES_MAX: usize = 512;
-/// A group joins another one if so many transactions per second use it together with any other …
-const RATE_MIN: f64 = 1.0;
-/// … and if these are this share of its requests.
+pub(super) const RANGES_MAX: usize = 512;
+/// Groups join if so many transactions per second tie them all together, or tie each of their tables to anything. So do
+/// the requests of a group with guests.
+const RATE_MIN: f64 = 5.0;
+/// A tie counts if the ties of its quieter side have this share of that side's requests.
 const SHARE_MIN: f64 = 0.02;
 /// With fewer requests per second, a group is idle.
-const IDLE_BELOW: f64 = RATE_MIN / 10.0;
+const IDLE_BELOW: f64 = 0.1;
 /// One task applies the log of a group. So it may take only so many cores, and half of them when it forms.
 const CORES_MAX: f64 = 8.0;
-/// After a group was too busy, its ranges stay apart for this time.
-const APART_FOR: Duration = Duration::from_secs(300);
+/// An attempt to join holds up the writers of both groups. So the pause after a failure doubles between these.
+const PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
+/// After a group is halved, its load is known again after this time.
+const MEASURED_AFTER: Duration = Duration::from_secs(30);
 
-/// An attempt to join holds up the writers of both groups. So the pause after a failure doubles, up to [`APART_FOR`].
-const FIRST_PAUSE: Duration = Duration::from_secs(5);
+/// What should leave Raft groups.
+#[derive(Debug, Default)]
+pub struct Advice {
+    /// These keys.
+    pub divisions: Vec<Division>,
+    /// A half of each of these groups.
+    pub halves: Vec<Half>,
+}
 
-/// A guest that should get a Raft group of its own.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Leave {
+/// A Raft group that is too large or too busy.
+#[derive(Debug)]
+pub struct Half {
     /// Its id.
-    pub range: RangeId,
-    /// Its first key.
-    pub start: Key,
+    pub group: RangeId,
+    /// Whether its indexes may be cut at the same value. Not if that has left most of its data where they were.
+    pub by_value: bool,
     /// Why, for people.
     pub reason: &'static str,
 }
@@ -55,180 +64,250 @@ pub struct Leave {
 pub struct Regrouping {
     /// When each group with guests last had requests.
     used_at: BTreeMap<RangeId, Instant>,
-    /// The first keys of ranges whose group was too busy, and when.
-    relieved_at: BTreeMap<Key, Instant>,
+    /// When each group was halved, and its size before that.
+    halved: BTreeMap<RangeId, (Instant, u64)>,
     /// The groups that could not become guests, the last pause of each, and when it ends.
     paused: BTreeMap<RangeId, (Duration, Instant)>,
-    /// The number of calls, which stands in for chance if [`IS_FORCED`].
-    calls: u64,
 }
 
 impl Regrouping {
-    /// Sets [`View::joins`], and returns the leaves. A group that has had no requests for `idle_after` ends.
+    /// Sets [`View::joins`]. A group that has had no requests for `idle_after` ends.
     pub fn advise(
         &mut self,
         view: &mut View,
         (zones, ties): (&ZoneMap, &Ties),
         idle_after: Duration,
         now: Instant,
-    ) -> Vec<Leave> {
-        self.calls += 1;
-        self.relieved_at.retain(|_, at| now - *at < APART_FOR);
+    ) -> Advice {
         if view.complete {
             self.paused.retain(|id, _| view.ranges.contains_key(id));
+            self.halved.retain(|id, _| view.ranges.contains_key(id));
             self.used_at.retain(|id, _| view.raft_groups.contains_key(id));
         }
-        let (mut leaves, mut changing) = (Vec::new(), BTreeSet::new());
+        let mut taken: BTreeSet<RangeId> =
+            self.paused.iter().filter(|(_, (_, until))| now < *until).map(|(id, _)| *id).collect();
+        let mut advice = Advice::default();
         for (id, group) in &view.raft_groups {
             let Some(range) = view.ranges.get(id) else { continue };
             let used_at = self.used_at.entry(*id).or_insert(now);
             if range.load.requests >= IDLE_BELOW {
                 *used_at = now;
             }
-            let is_idle = now - *used_at >= idle_after && !IS_FORCED.get();
-            let before = leaves.len();
-            leaves.extend(self.leaves_of((group, range), view, zones, is_idle, now));
-            changing.extend((leaves.len() > before).then_some(*id));
+            let leaves = leaves((group, range), view, zones, now - *used_at >= idle_after);
+            if !leaves.is_empty() {
+                advice.divisions.extend(leaves);
+                taken.insert(*id);
+            } else if let Some(reason) = excess(view, range) {
+                let last = self.halved.get(id).filter(|(at, _)| now - *at < 2 * MEASURED_AFTER);
+                if last.is_none_or(|(at, _)| now - *at >= MEASURED_AFTER) {
+                    let is_as_large =
+                        |(_, before): &(Instant, u64)| range.bytes > BYTES_MAX.get().max(before / 4 * 3);
+                    advice.halves.push(Half { group: *id, by_value: !last.is_some_and(is_as_large), reason });
+                    self.halved.insert(*id, (now, range.bytes));
+                }
+            }
         }
-        changing.extend(self.paused.iter().filter(|(_, (_, until))| now < *until).map(|(id, _)| *id));
-        if ENABLED.get() && view.complete && view.targets.is_empty() {
-            view.joins = self.joins(view, zones, ties, changing);
+        taken.extend(self.halved.iter().filter(|(_, (at, _))| now - *at < MEASURED_AFTER).map(|(id, _)| *id));
+        if view.shares_groups && view.complete && view.targets.is_empty() {
+            for cluster in clusters(view, zones, ties, &taken) {
+                // It leaves its rows to a new range, which can join then.
+                if let Some(range) = cluster.iter().copied().find(|id| !view.may_share(&view.ranges[id])) {
+                    let (cut, reason) = (Cut::At(exec::first_row_key()), "system keys share no Raft group");
+                    advice.divisions.push(Division { range, cut, reason });
+                }
+                let joining: Vec<_> =
+                    cluster.into_iter().filter(|id| view.may_share(&view.ranges[id])).collect();
+                view.joins.extend((joining.len() > 1).then_some(joining));
+            }
         }
-        leaves
+        advice
     }
 
     /// The ranges of this group could not become guests, mostly because their row locks did not end.
     pub fn join_has_failed(&mut self, group: RangeId, now: Instant) {
-        let pause = self.paused.get(&group).map_or(FIRST_PAUSE, |(last, _)| APART_FOR.min(2 * *last));
+        let pause = self.paused.get(&group).map_or(PAUSES.0, |(last, _)| PAUSES.1.min(2 * *last));
         self.paused.insert(group, (pause, now + pause));
     }
-
-    fn leaves_of(
-        &mut self,
-        (group, range): (&RangeDescriptor, &RangeView),
-        view: &View,
-        zones: &ZoneMap,
-        is_idle: bool,
-        now: Instant,
-    ) -> Vec<Leave> {
-        let mut guests: Vec<RangeDescriptor> = group.each_range().filter(|range| !range.is_home()).collect();
-        let is_foreign = |guest: &RangeDescriptor| *zones.at(&guest.span) != range.zone;
-        let reason = if !ENABLED.get() {
-            "kv.raft_groups.enabled is off"
-        } else if !allows_groups(&range.zone) {
-            "its zone has regions or non-voters"
-        } else if guests.iter().any(is_foreign) {
-            guests.retain(is_foreign);
-            "it has another zone configuration than its group"
-        } else if load(range) > limit(view, view.capacity().overload, CORES_MAX) || needs_relief(view, range)
-        {
-            self.relieved_at.extend(group.each_range().map(|range| (range.span.start, now)));
-            "the group is too busy for one node"
-        } else if range.bytes > BYTES_MAX.get() {
-            guests.truncate(1);
-            "the group is larger than kv.raft_groups.max_bytes"
-        } else if is_idle {
-            "the group has had no requests for long"
-        } else if IS_FORCED.get() && self.chance(group.id).is_multiple_of(3) {
-            guests = vec![guests.swap_remove((self.chance(group.id) / 3) as usize % guests.len())];
-            "test.forced_regrouping is on"
-        } else {
-            return Vec::new();
-        };
-        guests
-            .into_iter()
-            .map(|guest| Leave { range: guest.range_id(), start: guest.span.start, reason })
-            .collect()
-    }
-
-    /// The strongest ties first. No group is in two pairs, and none of the `taken` ones in any.
-    fn joins(
-        &self,
-        view: &View,
-        zones: &ZoneMap,
-        ties: &Ties,
-        mut taken: BTreeSet<RangeId>,
-    ) -> Vec<(RangeId, RangeId)> {
-        let count = |id: &RangeId| view.raft_groups.get(id).map_or(1, |group| 1 + group.guests().count());
-        let load_max = limit(view, view.capacity().gather, CORES_MAX / 2.0);
-        let may_join = |id: &RangeId| {
-            view.ranges.get(id).filter(|range| {
-                lies_in_plain_zone(&range.span, zones)
-                    && range.non_voters.is_empty()
-                    && !self.relieved_at.contains_key(&range.span.start)
-                    && !needs_relief(view, range)
-            })
-        };
-        let mut pairs = Vec::new();
-        for (a, b) in if IS_FORCED.get() { self.any_pairs(view) } else { tied_pairs(view, ties) } {
-            let is_free = !taken.contains(&a) && !taken.contains(&b);
-            let Some((left, right)) = is_free.then(|| may_join(&a).zip(may_join(&b))).flatten() else {
-                continue;
-            };
-            if left.zone == right.zone
-                && left.voters.len() == right.voters.len()
-                && count(&a) + count(&b) <= RANGES_MAX
-                && left.bytes + right.bytes <= BYTES_MAX.get() / 4 * 3
-                && load(left) + load(right) <= load_max
-            {
-                taken.extend([a, b]);
-                // The guests are frozen for a moment.
-                pairs.push(if count(&a) < count(&b) { (b, a) } else { (a, b) });
-            }
-        }
-        pairs
-    }
-
-    fn any_pairs(&self, view: &View) -> Vec<(RangeId, RangeId)> {
-        let mut all: Vec<RangeId> = view.ranges.keys().copied().collect();
-        // The order lasts for some plans, so that the nodes of a pair can come together.
-        all.sort_by_key(|id| scramble(id.0, self.calls / 8));
-        all.windows(2).map(|pair| (pair[0], pair[1])).collect()
-    }
-
-    fn chance(&self, group: RangeId) -> u64 {
-        scramble(group.0, self.calls)
-    }
 }
 
-fn scramble(id: u64, round: u64) -> u64 {
-    (id * 31 + round).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(23).wrapping_mul(0x9e37_79b9_7f4a_7c15)
-        >> 32
-}
-
-/// The pairs whose sides are both tied to others often enough. Among hundreds of ranges each single tie is weak.
-fn tied_pairs(view: &View, ties: &Ties) -> Vec<(RangeId, RangeId)> {
-    let mut all = ties.strongest_first();
-    all.retain(|((a, b), _)| view.ranges.contains_key(a) && view.ranges.contains_key(b));
-    let mut sums: BTreeMap<RangeId, f64> = BTreeMap::new();
-    for ((a, b), rate) in &all {
-        [a, b].into_iter().for_each(|id| *sums.entry(*id).or_default() += rate);
-    }
-    let requests = |id: &RangeId| view.ranges.get(id).map_or(0.0, |range| range.load.requests);
-    let is_tied = |(a, b): &(RangeId, RangeId)| {
-        let quieter = if requests(a) < requests(b) { a } else { b };
-        sums[a].min(sums[b]) >= RATE_MIN && sums[quieter] >= SHARE_MIN * requests(quieter)
+/// The guests that must get groups of their own.
+fn leaves(
+    (group, range): (&RangeDescriptor, &RangeView),
+    view: &View,
+    zones: &ZoneMap,
+    is_idle: bool,
+) -> Vec<Division> {
+    let mut guests: Vec<RangeDescriptor> = group.each_range().filter(|range| !range.is_home()).collect();
+    let is_foreign = |guest: &RangeDescriptor| *zones.at(&guest.span) != range.zone;
+    let reason = if !view.shares_groups {
+        "kv.raft_groups.enabled is off"
+    } else if !view.may_share(range) {
+        "its group has system keys, regions or non-voters"
+    } else if guests.iter().any(is_foreign) {
+        guests.retain(is_foreign);
+        "it has another zone configuration than its group"
+    } else if is_idle {
+        "the group has had no requests for long"
+    } else {
+        return Vec::new();
     };
-    all.into_iter().map(|(pair, _)| pair).filter(is_tied).collect()
+    let leave = |guest: RangeDescriptor| Division {
+        range: guest.range_id(),
+        cut: Cut::Leave(guest.span.into()),
+        reason,
+    };
+    guests.into_iter().map(leave).collect()
 }
 
-/// A limit of the load of a node, for one group.
-fn limit(view: &View, of_node: f64, cores: f64) -> f64 {
-    if view.is_measured { of_node.min(cores) } else { of_node }
+/// Why a group must be halved. One that only fills its node is left to a trial.
+fn excess(view: &View, range: &RangeView) -> Option<&'static str> {
+    let load_max = if view.is_measured { CORES_MAX } else { view.capacity().overload };
+    if load(range) > load_max {
+        Some("the group is too busy for one log")
+    } else {
+        (range.bytes > BYTES_MAX.get()).then_some("the group is larger than kv.raft_groups.max_bytes")
+    }
 }
 
-/// Whether a group helps to fill its node while another node has room. A trial can then spread its ranges.
-fn needs_relief(view: &View, range: &RangeView) -> bool {
-    range.cost().is_hot
-        && view.usage(range.leader).is_full()
-        && view.usages().any(|(_, usage)| usage.has_much_room())
+/// Raft groups that are to become one.
+#[derive(Clone)]
+struct Cluster {
+    groups: Vec<RangeId>,
+    ranges: usize,
+    bytes: u64,
+    load: f64,
+    /// The transactions per second that speak for it.
+    rate: f64,
+    /// If one node leads all of them.
+    leader: Option<NodeId>,
+    /// If some must stay with their leaseholder.
+    place: Option<NodeId>,
 }
 
-fn allows_groups(zone: &Zone) -> bool {
+impl Cluster {
+    fn of(view: &View, id: RangeId) -> Cluster {
+        let range = &view.ranges[&id];
+        Cluster {
+            groups: vec![id],
+            ranges: range.spans().count(),
+            bytes: range.bytes,
+            load: load(range),
+            rate: if range.guests.is_empty() { 0.0 } else { range.load.requests },
+            leader: Some(range.leader),
+            place: view.stays_for_joins(id).then_some(range.leader),
+        }
+    }
+
+    /// Both together, if the limits allow that.
+    fn with(&self, other: &Cluster, view: &View, gather: f64) -> Option<Cluster> {
+        let (ranges, bytes, load) =
+            (self.ranges + other.ranges, self.bytes + other.bytes, self.load + other.load);
+        let leader = self.leader.filter(|_| self.leader == other.leader);
+        let load_max = match (view.is_measured, leader) {
+            (true, Some(_)) => CORES_MAX / 2.0,
+            (true, None) => gather.min(CORES_MAX / 2.0),
+            (false, _) => gather,
+        };
+        let (left, right) = (&view.ranges[&self.groups[0]], &view.ranges[&other.groups[0]]);
+        let fits = left.zone == right.zone
+            && left.voters.len() == right.voters.len()
+            && self.place.zip(other.place).is_none_or(|(own, theirs)| own == theirs)
+            && ranges <= RANGES_MAX
+            && bytes <= BYTES_MAX.get() / 4 * 3
+            && load <= load_max;
+        let (rate, place) = (self.rate + other.rate, self.place.or(other.place));
+        fits.then(|| Cluster {
+            groups: [&self.groups[..], &other.groups].concat(),
+            ranges,
+            bytes,
+            load,
+            rate,
+            leader,
+            place,
+        })
+    }
+
+    /// Its groups. The others go to the nodes of the first one.
+    fn host_first(mut self, view: &View) -> Vec<RangeId> {
+        let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
+        for range in self.groups.iter().map(|id| &view.ranges[id]) {
+            *led.entry(range.leader).or_default() += range.spans().count();
+        }
+        self.groups.sort_by_cached_key(|id| {
+            let range = &view.ranges[id];
+            (Reverse((view.stays_for_joins(*id), led[&range.leader], range.guests.len())), range.leader, *id)
+        });
+        self.groups
+    }
+}
+
+/// The strongest tie unites its sides first. No cluster has one of the `taken` groups.
+fn clusters(view: &View, zones: &ZoneMap, ties: &Ties, taken: &BTreeSet<RangeId>) -> Vec<Vec<RangeId>> {
+    let first_row = exec::first_row_key();
+    let may_join = |id: &RangeId| {
+        let range = &view.ranges[id];
+        let is_plain = allows_groups(&range.zone) && range.non_voters.is_empty();
+        is_plain
+            && !taken.contains(id)
+            && range.span.end > first_row
+            && zones.boundary_in(&range.span).is_none()
+    };
+    let gather = view.capacity().gather;
+    let (mut names, mut clusters) =
+        (BTreeMap::<RangeId, RangeId>::new(), BTreeMap::<RangeId, Cluster>::new());
+    let (ties, mut tables) = (noticeable(view, ties), BTreeMap::<u32, f64>::new());
+    // A sample has few of the ties among the hundreds of ranges of a table.
+    let table = |id: &RangeId| KeyOwner::of(view.ranges[id].span.start.as_bytes()).map(|owner| owner.storage);
+    for ((a, b), rate) in &ties {
+        for storage in table(a).into_iter().chain(table(b).filter(|_| table(a) != table(b))) {
+            *tables.entry(storage).or_default() += rate;
+        }
+    }
+    for ((a, b), rate) in ties.into_iter().filter(|((a, b), _)| may_join(a) && may_join(b)) {
+        let [a, b] = [a, b].map(|id| names.get(&id).copied().unwrap_or(id));
+        for name in [a, b] {
+            clusters.entry(name).or_insert_with(|| Cluster::of(view, name));
+        }
+        let both = if a == b { None } else { clusters[&a].with(&clusters[&b], view, gather) };
+        if let Some(both) = both {
+            names.extend(clusters.remove(&b).into_iter().flat_map(|right| right.groups).map(|id| (id, a)));
+            clusters.insert(a, both);
+        } else if a != b {
+            continue;
+        }
+        clusters.entry(a).and_modify(|cluster| cluster.rate += rate);
+    }
+    let is_tied = |id: &RangeId| {
+        table(id).and_then(|storage| tables.get(&storage)).is_some_and(|rate| *rate >= RATE_MIN)
+    };
+    clusters.retain(|_, cluster| {
+        cluster.groups.len() > 1 && (cluster.rate >= RATE_MIN || cluster.groups.iter().all(is_tied))
+    });
+    clusters.into_values().map(|cluster| cluster.host_first(view)).collect()
+}
+
+/// The ties that count, between the groups of today. Among hundreds of ranges each single one is weak.
+fn noticeable(view: &View, ties: &Ties) -> Vec<((RangeId, RangeId), f64)> {
+    // A guest has the id that its group had.
+    let guests = view.raft_groups.values().flat_map(RangeDescriptor::each_range);
+    let hosts: BTreeMap<RangeId, RangeId> = guests.map(|range| (range.range_id(), range.id)).collect();
+    let group = |id: &RangeId| hosts.get(id).copied().or(view.ranges.contains_key(id).then_some(*id));
+    let (mut current, mut sums) = (Ties::default(), BTreeMap::<RangeId, f64>::new());
+    for ((a, b), rate) in &ties.0 {
+        let Some((a, b)) = group(a).zip(group(b)).filter(|(a, b)| a != b) else { continue };
+        *current.0.entry((a.min(b), a.max(b))).or_default() += rate;
+        [a, b].into_iter().for_each(|id| *sums.entry(id).or_default() += rate);
+    }
+    let requests = |id: &RangeId| view.ranges[id].load.requests;
+    let mut all = current.strongest_first();
+    all.retain(|((a, b), _)| {
+        let quieter = if requests(a) < requests(b) { a } else { b };
+        sums[quieter] >= SHARE_MIN * requests(quieter)
+    });
+    all
+}
+
+/// Whether the ranges of a zone may share Raft groups.
+pub(super) fn allows_groups(zone: &Zone) -> bool {
     !fit::has_roles(zone) && zone.home.is_none()
-}
-
-/// System keys, the catalog and tables with regions never share a group.
-fn lies_in_plain_zone(span: &Span, zones: &ZoneMap) -> bool {
-    span.start >= exec::first_row_key() && zones.boundary_in(span).is_none() && allows_groups(zones.at(span))
 }

@@ -50,8 +50,8 @@ pub enum Step {
     Split(Vec<Key>),
     /// It has made a change.
     Moved,
-    /// The ranges that begin at these keys must leave its Raft group. Since cluster version 8.
-    Leave(Vec<Key>),
+    /// Each of these ranges must leave its Raft group. Since cluster version 8.
+    Leave(Vec<Span>),
 }
 
 /// See [`proto::RangeAdmin::settle`].
@@ -133,9 +133,9 @@ async fn advance(ranges: &Ranges, statuses: &RangeStatuses, range: RangeStatus) 
     match step {
         Step::Settled(span) if span == range.descriptor.span => return Ok(()),
         Step::Settled(_) | Step::Moved => {}
-        Step::Leave(starts) => {
-            for start in &starts {
-                ranges.leave(start).await.map_err(|error| error.to_string())?;
+        Step::Leave(guests) => {
+            for guest in guests {
+                ranges.leave(&[guest]).await.map_err(|error| error.to_string())?;
             }
         }
         Step::Split(keys) => {
@@ -163,7 +163,7 @@ impl Mover {
             let generation = self.store.descriptor(id).map_or(0, |range| range.generation);
             let (range, _claim) = self.claim(id, generation)?;
             if range.is_grouped() {
-                return Ok(Step::Leave(range.guests().map(|span| span.start.clone()).collect()));
+                return Ok(Step::Leave(range.guests().cloned().collect()));
             }
             let boundaries = zones.boundaries_in(&range.span);
             if !boundaries.is_empty() {

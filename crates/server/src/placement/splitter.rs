@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::cuts::Profile;
 use super::overview::Overview;
+use super::plan::Cut;
 use super::range_log::Action;
 use super::{Limits, shards};
 use crate::cluster::peers::Peers;
@@ -68,29 +69,30 @@ pub(super) fn profile(span: &Span, samples: &[KeySample]) -> Profile {
     Profile::new(&span.start, samples, |key| align(key).filter(|at| *at < span.end))
 }
 
-/// Splits a range on any node, and logs that here.
-pub(super) async fn split(
+/// Splits a range or a Raft group on any node, and logs that here.
+pub(super) async fn divide(
     store: &Store,
     ranges: &Ranges,
     overview: &Overview,
     range: RangeId,
-    at: Key,
+    cut: Cut,
     reason: String,
 ) -> Result<(), KvError> {
-    tracing::info!(%range, reason, "splitting a range");
-    let done = ranges.split(at.clone(), true).await;
-    overview.log().add(
-        Action::Split,
-        RangeEvent {
-            at: store.wall_time(),
-            node: store.node(),
-            range,
-            change: "split".to_owned(),
-            key: Some(at),
-            reason,
-            error: done.as_ref().err().map(ToString::to_string),
-        },
-    );
+    let (change, key, done) = match cut {
+        Cut::At(at) => {
+            tracing::info!(%range, reason, "splitting a range");
+            ("split", Some(at.clone()), ranges.split(at, true).await)
+        }
+        Cut::Leave(keys) => {
+            tracing::info!(%range, reason, "ranges leave their Raft group");
+            let first = keys.spans().first().map(|span| span.start.clone());
+            ("leave the Raft group", first, ranges.leave(keys.spans()).await)
+        }
+    };
+    let (at, node, error) = (store.wall_time(), store.node(), done.as_ref().err().map(ToString::to_string));
+    overview
+        .log()
+        .add(Action::Split, RangeEvent { at, node, range, change: change.to_owned(), key, reason, error });
     done
 }
 
@@ -130,7 +132,7 @@ impl Splitter {
             let Some(led) = led else { continue };
             let bytes_max = zones.at(&led.span).range_max_bytes;
             if led.is_grouped() {
-                // The planner takes a Raft group apart before its ranges are split for their load.
+                // Only the planner divides a Raft group for its load.
                 self.split_large_ranges(&led, bytes_max).await?;
                 continue;
             }
@@ -240,7 +242,7 @@ impl Splitter {
     }
 
     async fn split(&mut self, range: RangeId, at: Key, reason: String) -> Result<(), KvError> {
-        split(&self.store, &self.ranges, &self.overview, range, at, reason).await?;
+        divide(&self.store, &self.ranges, &self.overview, range, Cut::At(at), reason).await?;
         base::sometimes!("a range was split automatically");
         self.store.reset_load(range);
         self.checked = None;

@@ -110,7 +110,7 @@ pub fn whole_report(here: &Mover) -> Result<NodeReport, KvError> {
 pub fn key_samples(here: &Mover, range: RangeId) -> Vec<KeySample> {
     match here.store.led_range(range) {
         Ok(Some(led)) if here.overview.reporter().limits().splits_by_cpu() => {
-            here.store.key_samples(range, &led.span)
+            here.store.key_samples(range, &led.hull())
         }
         _ => Vec::new(),
     }
@@ -207,13 +207,13 @@ impl Survey {
                 // A node that leads no more does not know it yet.
                 continue;
             }
-            let mut load = load.clone();
+            let (mut gateway, mut load) = (load.gateway, load.clone());
             if let Some((at, before)) = history.transferred.get(&descriptor.id) {
                 if at.elapsed() < LOAD_KNOWN_AFTER && load.requests < before.requests {
                     load.clone_from(before);
                 }
                 // It stays where it is.
-                load.gateway = Some(leader);
+                (gateway, load.gateway) = (before.gateway, Some(leader));
             }
             let quiet_since = history.quiet_since.entry(descriptor.id).or_insert_with(Instant::now);
             if load.requests >= limits.quiet_below() {
@@ -240,8 +240,10 @@ impl Survey {
                 mergeable: *mergeable && !descriptor.is_grouped(),
                 group: None,
                 cost: None,
+                is_with_clients: gateway == Some(leader),
                 moved_recently: history.transferred.contains_key(&descriptor.id),
                 span,
+                guests: descriptor.guests().cloned().collect(),
             };
             measured.insert(descriptor.id, *cpu);
             view.ranges.insert(descriptor.id, range);
@@ -255,8 +257,7 @@ impl Survey {
             let hot = view.ranges.iter().filter(|(_, range)| range.cost().is_hot);
             history.quiet_since.extend(hot.map(|(id, _)| (*id, Instant::now())));
         }
-        let guests = view.raft_groups.values().flat_map(proto::RangeDescriptor::guests);
-        view.complete = covers_all(view.ranges.values().map(|range| &range.span).chain(guests).collect());
+        view.complete = covers_all(view.ranges.values().flat_map(RangeView::spans).collect());
         if view.complete {
             history.quiet_since.retain(|range, _| view.ranges.contains_key(range));
         }

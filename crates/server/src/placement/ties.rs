@@ -1,13 +1,15 @@
 //! [`TieRecorder`]: which ranges the transactions of this gateway use together, and how often.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use base::RangeId;
+use base::{Key, RangeId};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use txn::Coordinator;
+
+use super::alignment::index_and_rest;
 
 /// The rates are averaged over about this time.
 const AVERAGED_OVER: Duration = Duration::from_secs(30);
@@ -17,6 +19,8 @@ const RANGES_MAX: usize = 16;
 const TIES_MAX: usize = 4_096;
 /// A tie with fewer transactions per second is forgotten.
 const RATE_MIN: f64 = 0.05;
+/// The keys of so many of the last transactions are kept, up to [`RANGES_MAX`] of each.
+const FOOTPRINTS_MAX: usize = 64;
 /// The router nearly always knows the ranges. If it must search for longer, the rest of the sample is dropped.
 const FOUND_WITHIN: Duration = Duration::from_millis(200);
 
@@ -60,11 +64,14 @@ impl Ties {
 }
 
 /// The ties of this gateway. It keeps them itself, so a new planner knows them at once.
-pub struct TieRecorder(Mutex<(Instant, Ties)>);
+pub struct TieRecorder {
+    ties: Mutex<(Instant, Ties)>,
+    footprints: Mutex<VecDeque<Vec<Key>>>,
+}
 
 impl Default for TieRecorder {
     fn default() -> TieRecorder {
-        TieRecorder(Mutex::new((Instant::now(), Ties::default())))
+        TieRecorder { ties: Mutex::new((Instant::now(), Ties::default())), footprints: Mutex::default() }
     }
 }
 
@@ -72,6 +79,7 @@ impl TieRecorder {
     /// The ties now, with the transactions since the last call.
     pub async fn report(&self, coordinator: &Coordinator) -> Ties {
         let (sample, first_row) = (coordinator.take_footprints(), exec::first_row_key());
+        self.keep(&sample.footprints);
         let mut found: Vec<BTreeSet<RangeId>> = Vec::new();
         let finding = async {
             for mut keys in sample.footprints {
@@ -86,10 +94,29 @@ impl TieRecorder {
         if tokio::time::timeout(FOUND_WITHIN, finding).await.is_err() {
             tracing::debug!("the ranges of some sampled transactions were not found in time");
         }
-        let (since, ties) = &mut *self.0.lock();
+        let (since, ties) = &mut *self.ties.lock();
         ties.update(&found, sample.transactions, since.elapsed());
         *since = Instant::now();
         ties.clone()
+    }
+
+    /// The first key in each index, for the last reported transactions that have used several.
+    pub fn footprints(&self) -> Vec<Vec<Key>> {
+        self.footprints.lock().iter().cloned().collect()
+    }
+
+    fn keep(&self, footprints: &[Vec<Key>]) {
+        fn index(key: &Key) -> Option<&[u8]> {
+            index_and_rest(key).map(|(index, _)| index)
+        }
+        let kept = &mut *self.footprints.lock();
+        for keys in footprints {
+            let firsts = keys.chunk_by(|a, b| index(a) == index(b)).map(|run| &run[0]);
+            let firsts: Vec<Key> =
+                firsts.filter(|key| index(key).is_some()).take(RANGES_MAX).cloned().collect();
+            kept.extend((firsts.len() > 1).then_some(firsts));
+        }
+        kept.drain(..kept.len().saturating_sub(FOOTPRINTS_MAX));
     }
 }
 

@@ -12,8 +12,8 @@ use std::time::Duration;
 use base::{NodeId, RangeId};
 use tokio::time::Instant;
 
-use super::cuts::Profile;
 use super::plan::{Change, Reason, Target, View, rejoin, relief};
+use super::slices::Slicer;
 use super::ties::Ties;
 use super::usage::WINDOW;
 use crate::settings::REBALANCES;
@@ -126,28 +126,24 @@ impl Trials {
         self.needed = None;
     }
 
-    /// PL5: the ranges for which a trial has failed under this load, with these nodes. Also those that share a Raft group:
-    /// it is taken apart first.
+    /// PL5: the ranges for which a trial has failed under this load, with these nodes.
     pub fn barred(&self, view: &View) -> BTreeSet<RangeId> {
         let is_same = |then: Measurement| {
             then.nodes == view.usages().count() && is_within(then.commits, commits(view), SAME_LOAD_WITHIN)
         };
         let failed = self.results.iter().filter(|result| result.failed_under.is_some_and(is_same));
-        failed
-            .flat_map(|result| view.ranges_of(&result.targets))
-            .chain(view.raft_groups.keys().copied())
-            .collect()
+        failed.flat_map(|result| view.ranges_of(&result.targets)).collect()
     }
 
-    /// Begins a trial, if one is expected to help. Only ranges with `profiles` are split.
-    pub fn begin(&mut self, view: &View, ties: &Ties, profiles: &BTreeMap<RangeId, Profile>, now: Instant) {
+    /// Begins a trial, if one is expected to help. Only ranges with `slicers` are split.
+    pub fn begin(&mut self, view: &View, ties: &Ties, slicers: &BTreeMap<RangeId, Slicer>, now: Instant) {
         let Some((_, first_rate)) = self.needed.take() else { return };
         let barred = self.barred(view);
         let rejoined = rejoin::propose(view, ties, &barred);
         let is_rejoin = rejoined.is_some();
         let targets = match rejoined {
             Some(target) => vec![target],
-            None if relief::is_needed(view) => relief::propose(view, profiles, &barred),
+            None if relief::is_needed(view) => relief::propose(view, slicers, &barred),
             None => return,
         };
         if targets.is_empty() {
@@ -182,8 +178,9 @@ impl Trials {
         if all.is_empty() {
             return;
         }
-        for id in view.ranges_of(&all) {
-            view.ranges.entry(id).and_modify(|range| {
+        view.tried = view.ranges_of(&all);
+        for id in &view.tried {
+            view.ranges.entry(*id).and_modify(|range| {
                 range.moved_recently = true;
                 range.load.gateway = Some(range.leader);
             });

@@ -33,11 +33,6 @@ impl Usage {
     pub fn is_full(&self) -> bool {
         self.utilization * 100.0 >= f64::from(FULL_PERCENT.get())
     }
-
-    /// Whether the node could take a large part of the work of a full one.
-    pub fn has_much_room(&self) -> bool {
-        self.utilization * 100.0 < f64::from(FULL_PERCENT.get()) * 0.75
-    }
 }
 
 /// Turns totals into rates.

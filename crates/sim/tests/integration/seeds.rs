@@ -52,7 +52,7 @@ fn ra6_reads_across_shards_succeed() {
 
 #[test]
 fn ranges_join_and_leave_raft_groups_under_faults() {
-    let options = vec!["--raft-groups", "--workloads", "bank,append,export", "--faults", "hand-over,power"];
+    let options = vec!["--workloads", "bank,append,export", "--faults", "hand-over,power"];
     all_succeed(std::iter::once(("1".to_owned(), options)));
 }
 

@@ -1,33 +1,79 @@
-//! Joins of Raft groups. First both get their replicas and their leaseholder on the same nodes.
+//! Joins of Raft groups. First they get their replicas and their leaseholders on the same nodes.
 
-use base::RangeId;
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::{NodeId, RangeId};
 
 use super::draft::Draft;
-use super::leaders::must_stay;
-use super::{Change, Reason};
+use super::{Change, RangeView, Reason, View};
+use crate::placement::raft_groups::allows_groups;
+use crate::settings::REBALANCES;
 
-impl Draft<'_> {
-    pub(super) fn join_raft_groups(&mut self, pairs: &[(RangeId, RangeId)]) {
-        self.unite(pairs, Reason::Join, Draft::next_step_of_join);
+/// How many joins run at the same time. Those of one plan share the flushes of their nodes.
+const JOINS_MAX: usize = 8;
+
+impl View {
+    /// Whether a range may share a Raft group. System keys and ranges with regions never do.
+    pub fn may_share(&self, range: &RangeView) -> bool {
+        self.shares_groups && range.span.start >= exec::first_row_key() && allows_groups(&range.zone)
     }
 
-    /// What must change next before `guest` can join `host`; `None` if they cannot come together now.
-    fn next_step_of_join(&self, host: RangeId, guest: RangeId) -> Option<(RangeId, Change)> {
-        let (left, right) = (self.ranges.get(&host)?, self.ranges.get(&guest)?);
-        if left.voters != right.voters {
-            let (id, range, other) =
-                if left.bytes < right.bytes { (host, left, right) } else { (guest, right, left) };
-            let change = self.replica_towards(range, other)?;
-            let fits = matches!(change, Change::Replica { to, .. } if self.fits(to, range.cost().follow()));
-            return fits.then_some((id, change));
+    /// Whether a range must not move for a join, because of a trial or of its clients.
+    pub fn stays_for_joins(&self, id: RangeId) -> bool {
+        let is_with_clients = |range: &RangeView| range.is_busy() && range.is_with_clients;
+        self.tried.contains(&id) || self.ranges.get(&id).is_some_and(is_with_clients)
+    }
+}
+
+impl Draft<'_> {
+    /// Moves the groups of each list to its first one. Those that are on the same nodes join in pairs, so n groups need
+    /// about log n rounds. No later goal takes them apart meanwhile.
+    pub(super) fn join_raft_groups(&mut self, view: &View) {
+        for groups in &view.joins {
+            let Some(host) = groups.first().and_then(|id| self.ranges.get(id)).cloned() else { continue };
+            let mut places: BTreeMap<(NodeId, BTreeSet<NodeId>), Vec<RangeId>> = BTreeMap::new();
+            let mut coming = Vec::new();
+            for &id in groups {
+                let Some(range) = self.ranges.get(&id) else { continue };
+                let Some(change) = self.step_to_host(range, &host).filter(|_| !view.stays_for_joins(id))
+                else {
+                    places.entry((range.leader, range.voters.clone())).or_default().push(id);
+                    continue;
+                };
+                let can_begin = if let Change::Replica { to, .. } = change {
+                    self.has_room(to)
+                } else {
+                    self.can_transfer()
+                };
+                if can_begin && self.free.contains(&id) {
+                    self.add(id, change, Reason::Join);
+                }
+                coming.extend([id, groups[0]]);
+            }
+            for together in places.values().filter(|together| together.len() > 1) {
+                let free: Vec<RangeId> = together.iter().copied().filter(|id| self.free.remove(id)).collect();
+                for pair in free.chunks_exact(2).take(JOINS_MAX.saturating_sub(self.merges)) {
+                    let generation = self.ranges[&pair[1]].generation;
+                    self.add(pair[0], Change::Join { right: pair[1], generation }, Reason::Join);
+                }
+            }
+            for id in coming {
+                self.free.remove(&id);
+            }
         }
-        if left.leader == right.leader {
-            return Some((host, Change::Join { right: guest, generation: right.generation }));
+    }
+
+    /// What must change next so that a range is on the nodes of `host`. `None` if it is there, or cannot come now.
+    fn step_to_host(&self, range: &RangeView, host: &RangeView) -> Option<Change> {
+        if !REBALANCES.get() {
+            return None;
         }
-        let moves = [(guest, right, left.leader), (host, left, right.leader)];
-        let (id, _, to) = moves.into_iter().find(|(_, range, to)| {
-            !must_stay(range) && self.may_lead(range, *to) && self.fits_leader(*to, [*range])
-        })?;
-        Some((id, Change::Leader { to }))
+        if range.voters != host.voters {
+            let fits = |change: &Change| matches!(change, Change::Replica { to, .. } if self.fits(*to, range.cost().follow()));
+            return self.replica_towards(range, host).filter(fits);
+        }
+        let to = host.leader;
+        (range.leader != to && self.may_lead(range, to) && self.fits_leader(to, [range]))
+            .then_some(Change::Leader { to })
     }
 }

@@ -40,19 +40,9 @@ impl Draft<'_> {
                 rest = &rest[1..];
             }
         }
-        self.unite(&pairs, Reason::Small, Draft::next_step);
-    }
-
-    /// Plans the next step for some of these pairs, and keeps all of them where they are.
-    pub(super) fn unite(
-        &mut self,
-        pairs: &[(RangeId, RangeId)],
-        reason: Reason,
-        next_step: fn(&Self, RangeId, RangeId) -> Option<(RangeId, Change)>,
-    ) {
         let mut prepared = 0;
-        for &(left, right) in pairs {
-            let Some((id, change)) = next_step(self, left, right) else { continue };
+        for (left, right) in pairs {
+            let Some((id, change)) = self.next_step(left, right) else { continue };
             let can_begin = match change {
                 Change::Replica { to, .. } => self.has_room(to),
                 Change::Leader { .. } => self.can_transfer(),
@@ -60,7 +50,7 @@ impl Draft<'_> {
             };
             if can_begin && prepared < PAIRS_MAX && self.free.contains(&left) && self.free.contains(&right) {
                 prepared += 1;
-                self.add(id, change, reason);
+                self.add(id, change, Reason::Small);
             }
             // Later goals would take them apart again.
             self.free.remove(&left);

@@ -27,7 +27,9 @@ pub fn propose(view: &View, ties: &Ties, barred: &BTreeSet<RangeId>) -> Option<T
     }
     let mut ordered = view.ordered();
     // A range with little load may lie between two others, like a table that the transactions do not use.
-    ordered.retain(|(id, range)| !barred.contains(id) && (is_divided(range) || !range.is_busy()));
+    ordered.retain(|(id, range)| {
+        !barred.contains(id) && range.guests.is_empty() && (is_divided(range) || !range.is_busy())
+    });
     let mut rest = ordered.as_slice();
     while let Some(first) = rest.iter().position(|(_, range)| is_divided(range)) {
         rest = &rest[first..];
@@ -45,7 +47,7 @@ pub fn propose(view: &View, ties: &Ties, barred: &BTreeSet<RangeId>) -> Option<T
         if length > 1 && gains(run, ties) {
             let (_, home) = run.iter().max_by_key(|(_, range)| (is_planner(range), range.bytes))?;
             let span = Span::new(run[0].1.span.start.clone(), run[length - 1].1.span.end.clone());
-            return Some(Target { span, ..Target::of(home, Reason::Divided) });
+            return Some(Target { keys: span.into(), ..Target::of(home, Reason::Divided) });
         }
         rest = after;
     }

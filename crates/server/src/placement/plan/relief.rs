@@ -5,13 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{NodeId, RangeId, Span};
+use base::{NodeId, RangeId};
+use proto::SpanSet;
 
 use super::draft::Draft;
 use super::leaders::is_planner;
 use super::{RangeView, Reason, Target, View};
 use crate::placement::cost::{self, Cost};
-use crate::placement::cuts::Profile;
+use crate::placement::slices::{Slice, Slicer};
 
 base::threshold! {
     /// A full node sheds work only if it is then expected to serve so many percent more.
@@ -21,6 +22,8 @@ base::threshold! {
     SPLIT_COST_PERCENT: u32 = 25, Count "placement.split_cost_percent";
 }
 
+/// Work is expected to cost so many times as much if its commits are divided among Raft groups.
+const DIVIDED_COST: f64 = 2.0;
 /// Only so many ranges move in one trial, the costliest.
 const RANGES_MAX: usize = 256;
 /// Only so many of them are split …
@@ -48,7 +51,7 @@ pub fn is_needed(view: &View) -> bool {
     view.usages().any(|(_, usage)| usage.is_full() && usage.utilization >= worthwhile)
 }
 
-/// The ranges that [`propose`] may split, if it gets their profiles.
+/// The ranges that [`propose`] may split, if it gets their slicers.
 pub fn split_candidates(view: &View, barred: &BTreeSet<RangeId>) -> Vec<RangeId> {
     let finest = lead_per_node(view) / f64::from(PARTS_PER_NODE_MAX);
     let mut all = candidates(view, barred);
@@ -59,11 +62,7 @@ pub fn split_candidates(view: &View, barred: &BTreeSet<RangeId>) -> Vec<RangeId>
 }
 
 /// The ranges that should change; none if that would gain too little. `barred` ones stay as they are.
-pub fn propose(
-    view: &View,
-    profiles: &BTreeMap<RangeId, Profile>,
-    barred: &BTreeSet<RangeId>,
-) -> Vec<Target> {
+pub fn propose(view: &View, slicers: &BTreeMap<RangeId, Slicer>, barred: &BTreeSet<RangeId>) -> Vec<Target> {
     let rules = Draft::new(view);
     let mut ranges = candidates(view, barred);
     ranges.retain(|(_, range)| range.voters.iter().all(|node| rules.rank(range, *node) != usize::MAX));
@@ -75,11 +74,13 @@ pub fn propose(
     for (arrivals_max, parts_per_node) in [(0, 0), (ARRIVALS_MAX, 0)].into_iter().chain(with_splits) {
         let part_cost = lead_per_node(view) / f64::from(parts_per_node.max(1));
         let mut pieces: Vec<(RangeId, RangeView)> = Vec::new();
-        let mut split_writes = 0.0;
+        let (mut split_writes, mut divided) = (0.0, 0.0);
         for &(id, range) in &ranges {
-            let profile = profiles.get(&id).filter(|_| parts_per_node > 0);
-            let parts = split(range, profile, part_count(range, part_cost));
-            if parts.len() > 1 {
+            let slicer = slicers.get(&id).filter(|_| parts_per_node > 0);
+            let (parts, divides_commits) = split(range, slicer, part_count(range, part_cost));
+            if divides_commits {
+                divided += range.cost().lead;
+            } else if parts.len() > 1 {
                 // The more nodes there are, the smaller the share of the additional entries that each has.
                 split_writes += range.cost().writes * range.voters.len() as f64 / nodes as f64;
             }
@@ -96,8 +97,8 @@ pub fn propose(
             forecast.deal_out(&mut pieces);
         }
         forecast.even_out(&mut pieces, true);
-        let dearer =
-            1.0 + (ratio(SPLIT_COST_PERCENT.get()) - 1.0) * split_writes / total.max(f64::MIN_POSITIVE);
+        let more = (ratio(SPLIT_COST_PERCENT.get()) - 1.0) * split_writes + (DIVIDED_COST - 1.0) * divided;
+        let dearer = 1.0 + more / total.max(f64::MIN_POSITIVE);
         let relief = forecast.relief(view, &before, dearer);
         tracing::debug!(arrivals_max, pieces = pieces.len(), dearer, relief, "a forecast for the full nodes");
         if relief > to_beat {
@@ -147,33 +148,44 @@ fn candidates<'v>(view: &'v View, barred: &BTreeSet<RangeId>) -> Vec<(RangeId, &
     all
 }
 
-/// The range in at most `count` parts.
-fn split(range: &RangeView, profile: Option<&Profile>, count: usize) -> Vec<RangeView> {
-    let Some(parts) = profile.filter(|_| count > 1).and_then(|profile| profile.parts(count).ok()) else {
-        return vec![range.clone()];
-    };
-    let ends = parts.iter().skip(1).map(|part| &part.start).chain([&range.span.end]);
-    let pieces = parts.iter().zip(ends).map(|(part, end)| RangeView {
-        span: Span::new(part.start.clone(), end.clone()),
-        cost: Some(range.cost().times(part.share)),
-        ..range.clone()
-    });
-    pieces.collect()
+/// The range in about `count` parts, and whether they divide its commits. Only a Raft group is divided at that price.
+fn split(range: &RangeView, slicer: Option<&Slicer>, count: usize) -> (Vec<RangeView>, bool) {
+    let Some(slicer) = slicer.filter(|_| count > 1) else { return (vec![range.clone()], false) };
+    let whole = slicer.slices(count);
+    let divides_commits = whole.is_empty();
+    let slices = if divides_commits { slicer.slices_by_range(count) } else { whole };
+    if slices.len() < 2 {
+        return (vec![range.clone()], false);
+    }
+    let piece =
+        |Slice { keys, share }| RangeView { cost: Some(range.cost().times(share)), ..with_keys(range, keys) };
+    (slices.into_iter().map(piece).collect(), divides_commits)
+}
+
+/// `keys` are not empty.
+fn with_keys(range: &RangeView, keys: SpanSet) -> RangeView {
+    let mut guests = keys.into_spans();
+    RangeView { span: guests.remove(0), guests, ..range.clone() }
 }
 
 /// PL2: neighbouring parts of a range that would lie on the same nodes are not split from each other.
 fn targets(view: &View, mut pieces: Vec<(RangeId, RangeView)>) -> Vec<Target> {
     pieces.sort_by(|a, b| a.1.span.start.cmp(&b.1.span.start));
     pieces.dedup_by(|(id, piece), (left_id, left)| {
-        let joins = id == left_id && piece.leader == left.leader && piece.voters == left.voters;
+        let may_share = piece.guests.is_empty() || view.may_share(left);
+        let joins = id == left_id && piece.leader == left.leader && piece.voters == left.voters && may_share;
         if joins {
-            left.span.end = piece.span.end.clone();
+            *left = with_keys(left, left.spans().chain(piece.spans()).cloned().collect());
         }
         joins
     });
-    let target = |range: &RangeView| Target::of(range, Reason::Full);
-    pieces.retain(|(id, piece)| view.ranges.get(id).is_some_and(|range| target(range) != target(piece)));
-    pieces.iter().map(|(_, piece)| target(piece)).collect()
+    let changed = |(id, piece): &(RangeId, RangeView)| {
+        let (now, mut target) =
+            (Target::of(view.ranges.get(id)?, Reason::Full), Target::of(piece, Reason::Full));
+        target.is_shared |= now.is_shared;
+        (target != now).then_some(target)
+    };
+    pieces.iter().filter_map(changed).collect()
 }
 
 /// How busy the nodes would be at today's rate of requests.

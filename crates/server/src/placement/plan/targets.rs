@@ -1,8 +1,9 @@
-//! [`Target`]: a span that is to be one range on certain nodes, and the moves that lead there.
+//! [`Target`]: keys that are to be one range or Raft group on certain nodes, and the moves that lead there.
 
 use std::collections::BTreeSet;
 
 use base::{Key, NodeId, RangeId, Span};
+use proto::SpanSet;
 
 use super::draft::Draft;
 use super::leaders::is_planner;
@@ -14,7 +15,9 @@ use crate::settings::MERGES;
 #[derive(Clone, Debug, PartialEq)]
 pub struct Target {
     /// Its keys.
-    pub span: Span,
+    pub keys: SpanSet,
+    /// Whether they may be several ranges in one Raft group.
+    pub is_shared: bool,
     /// The nodes of its replicas.
     pub voters: BTreeSet<NodeId>,
     /// Its leaseholder.
@@ -23,10 +26,34 @@ pub struct Target {
     pub reason: Reason,
 }
 
+/// A split or a leave.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Division {
+    /// What is divided, or the guest that leaves.
+    pub range: RangeId,
+    /// How.
+    pub cut: Cut,
+    /// Why, for people.
+    pub reason: &'static str,
+}
+
+/// Which keys get a Raft group of their own.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Cut {
+    /// Those from here to the end of the range.
+    At(Key),
+    /// These.
+    Leave(SpanSet),
+}
+
+/// The keys of a range, with its Raft group.
+type Located<'v> = (&'v Span, RangeId, &'v RangeView);
+
 impl Target {
     /// A range as it is.
     pub fn of(range: &RangeView, reason: Reason) -> Target {
-        Target { span: range.span.clone(), voters: range.voters.clone(), leader: range.leader, reason }
+        let (keys, is_shared) = (range.keys(), !range.guests.is_empty());
+        Target { keys, is_shared, voters: range.voters.clone(), leader: range.leader, reason }
     }
 
     /// How many moves a range needs to come to these nodes.
@@ -34,10 +61,38 @@ impl Target {
         self.voters.difference(&range.voters).count() + usize::from(range.leader != self.leader)
     }
 
-    /// Those of the `ordered` ranges that have keys of this target.
-    fn ranges<'o, 'v>(&self, ordered: &'o [(RangeId, &'v RangeView)]) -> &'o [(RangeId, &'v RangeView)] {
-        let rest = &ordered[ordered.partition_point(|(_, range)| range.span.end <= self.span.start)..];
-        &rest[..rest.partition_point(|(_, range)| range.span.start < self.span.end)]
+    /// The Raft groups that have keys of this target, in the order of these keys.
+    fn groups<'v>(&self, located: &[Located<'v>]) -> Vec<(RangeId, &'v RangeView)> {
+        let within = self.keys.spans().iter().flat_map(|span| {
+            let rest = &located[located.partition_point(|(other, ..)| other.end <= span.start)..];
+            &rest[..rest.partition_point(|(other, ..)| other.start < span.end)]
+        });
+        let mut seen = BTreeSet::new();
+        within.filter(|(_, id, _)| seen.insert(*id)).map(|(_, id, range)| (*id, *range)).collect()
+    }
+
+    /// What takes its keys out of a group that has others too. A group keeps its first key, and other targets take the rest.
+    fn cut(&self, range: &RangeView) -> Option<Cut> {
+        let first_row = exec::first_row_key();
+        if self.keys.contains(range.span.start.as_bytes()) {
+            None
+        } else if !self.is_shared && range.guests.is_empty() {
+            Some(Cut::At(self.keys.spans().first()?.start.clone()))
+        } else if range.span.start < first_row {
+            Some(Cut::At(first_row))
+        } else {
+            Some(Cut::Leave(self.keys.shared_with(&range.keys())))
+        }
+    }
+
+    /// What makes one of two groups with its keys, once they are on the same nodes.
+    fn union(&self, view: &View, left: &RangeView, (id, right): (RangeId, &RangeView)) -> Option<Change> {
+        let generation = right.generation;
+        if self.is_shared || !left.guests.is_empty() || !right.guests.is_empty() {
+            let fits = view.may_share(left) && view.may_share(right) && left.zone == right.zone;
+            return fits.then_some(Change::Join { right: id, generation });
+        }
+        can_join(left, right, left.bytes + right.bytes).then_some(Change::Merge { right: id, generation })
     }
 }
 
@@ -61,36 +116,51 @@ impl View {
         all
     }
 
-    /// The ranges that have keys of these targets.
-    pub fn ranges_of(&self, targets: &[Target]) -> BTreeSet<RangeId> {
-        let ordered = self.ordered();
-        targets.iter().flat_map(|target| target.ranges(&ordered)).map(|(id, _)| *id).collect()
+    /// The same with the guests of Raft groups.
+    fn located(&self) -> Vec<Located<'_>> {
+        let all =
+            self.ranges.iter().flat_map(|(id, range)| range.spans().map(move |span| (span, *id, range)));
+        let mut all: Vec<Located<'_>> = all.collect();
+        all.sort_by(|a, b| a.0.start.cmp(&b.0.start));
+        all
     }
 
-    /// The ranges in which a target begins, with its first key and its reason.
-    pub fn splits(&self) -> Vec<(RangeId, Key, Reason)> {
+    /// The ranges that have keys of these targets.
+    pub fn ranges_of(&self, targets: &[Target]) -> BTreeSet<RangeId> {
+        let located = self.located();
+        targets.iter().flat_map(|target| target.groups(&located)).map(|(id, _)| id).collect()
+    }
+
+    /// The splits and leaves that the targets need. From the right, so that each new range is final and can move at once.
+    pub fn divisions(&self) -> Vec<Division> {
         if self.targets.is_empty() {
             return Vec::new();
         }
-        let ordered = self.ordered();
-        let splits = self.targets.iter().filter_map(|target| {
-            let (id, range) = target.ranges(&ordered).first()?;
-            (range.span.start < target.span.start).then(|| (*id, target.span.start.clone(), target.reason))
-        });
-        splits.collect()
+        let (located, mut all) = (self.located(), Vec::new());
+        for target in self.targets.iter().rev() {
+            for (range, group) in target.groups(&located) {
+                all.extend(target.cut(group).map(|cut| Division {
+                    range,
+                    cut,
+                    reason: target.reason.text(),
+                }));
+            }
+        }
+        all.dedup();
+        all
     }
 
     /// How many splits, moves and merges lead to these targets.
     pub fn distance(&self, targets: &[Target]) -> usize {
-        let ordered = self.ordered();
+        let located = self.located();
         let mut steps = 0;
         for target in targets {
-            let ranges = target.ranges(&ordered);
-            for (_, range) in ranges {
-                steps += target.moves_for(range) + usize::from(range.span.start < target.span.start);
+            let groups = target.groups(&located);
+            for (_, range) in &groups {
+                steps += target.moves_for(range) + usize::from(target.cut(range).is_some());
             }
-            let pairs = ranges.windows(2).map(|pair| (pair[0].1, pair[1].1));
-            steps += pairs.filter(|(left, right)| can_join(left, right, left.bytes + right.bytes)).count();
+            steps +=
+                groups.windows(2).filter(|pair| target.union(self, pair[0].1, pair[1]).is_some()).count();
         }
         steps
     }
@@ -102,11 +172,11 @@ impl Draft<'_> {
         if view.targets.is_empty() {
             return;
         }
-        let ordered = view.ordered();
+        let located = view.located();
         for target in &view.targets {
             let mut arrived: Option<(RangeId, &RangeView)> = None;
-            for &(id, range) in target.ranges(&ordered) {
-                if !self.free.remove(&id) || !target.span.contains_span(&range.span) {
+            for (id, range) in target.groups(&located) {
+                if !self.free.remove(&id) || !range.spans().all(|span| target.keys.covers(span)) {
                     continue;
                 }
                 if target.moves_for(range) > 0 {
@@ -114,14 +184,10 @@ impl Draft<'_> {
                         self.add(id, change, target.reason);
                     }
                 } else if let Some((left_id, left)) = arrived.replace((id, range))
-                    && can_join(left, range, left.bytes + range.bytes)
+                    && let Some(change) = target.union(view, left, (id, range))
                     && self.merges < MERGES_MAX
                 {
-                    self.add(
-                        left_id,
-                        Change::Merge { right: id, generation: range.generation },
-                        target.reason,
-                    );
+                    self.add(left_id, change, target.reason);
                     arrived = None;
                 }
             }

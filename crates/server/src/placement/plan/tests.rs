@@ -10,6 +10,7 @@ use crate::placement::fit::{Misfit, zone};
 mod closed_loop;
 mod cut_shards;
 mod raft_groups;
+mod slices;
 mod together;
 
 const MIB: u64 = 1 << 20;
@@ -34,10 +35,12 @@ fn range(voters: &[u64], leader: u64, bytes: u64) -> RangeView {
         load: RangeLoad::default(),
         cost: None,
         span: Span::all(),
+        guests: Vec::new(),
         zone: Arc::default(),
         quiet: false,
         mergeable: false,
         group: None,
+        is_with_clients: false,
         moved_recently: false,
     }
 }
@@ -66,6 +69,12 @@ fn execute(view: &mut View, step: &Move) {
         assert!(left.span.end == right.span.start && right.generation == generation && right.mergeable);
         (left.span.end, left.bytes) = (right.span.end, left.bytes + right.bytes);
     }
+    if let Change::Join { right, generation } = step.change {
+        let right = view.ranges.remove(&right).expect("the range exists");
+        let left = view.ranges.get_mut(&step.range).expect("the range exists");
+        assert_eq!((&left.voters, left.leader, generation), (&right.voters, right.leader, right.generation));
+        left.guests.extend(right.spans().cloned());
+    }
     let range = view.ranges.get_mut(&step.range).expect("the range exists");
     assert_eq!(range.generation, step.generation);
     match step.change {
@@ -85,6 +94,25 @@ fn execute(view: &mut View, step: &Move) {
         }
         Change::Merge { .. } | Change::Join { .. } => range.generation += 1,
     }
+}
+
+/// Carries out a split or a leave. The new range gets this id.
+fn divide(view: &mut View, division: Division, child: RangeId) {
+    let left = view.ranges.get_mut(&division.range).expect("the range exists");
+    let leaving = match division.cut {
+        Cut::At(at) => Span::new(at, left.span.end.clone()).into(),
+        Cut::Leave(keys) => keys,
+    };
+    assert!(!leaving.contains(left.span.start.as_bytes()) && leaving.without(&left.keys()).is_empty());
+    let (mut staying, mut guests) = (Vec::new(), Vec::new());
+    for own in left.spans().cloned().map(SpanSet::from) {
+        staying.extend(own.without(&leaving).into_spans());
+        guests.extend(own.shared_with(&leaving).into_spans());
+    }
+    guests.sort();
+    (left.span, left.guests) = (staying.remove(0), staying);
+    let right = RangeView { span: guests.remove(0), mergeable: guests.is_empty(), guests, ..left.clone() };
+    view.ranges.insert(child, right);
 }
 
 /// Carries out plans until the cluster is even. Returns all moves.

@@ -8,8 +8,10 @@ use replica::{KeySample, RangeCpu};
 use tokio::time::Instant;
 
 use super::*;
+use crate::placement::alignment::AlignedIndexes;
 use crate::placement::cost;
 use crate::placement::cuts::Profile;
+use crate::placement::slices::Slicer;
 use crate::placement::ties::Ties;
 use crate::placement::trials::Trials;
 
@@ -117,13 +119,15 @@ impl Model {
         (view, ties)
     }
 
-    fn profile(&self, range: &RangeView, work: Workload) -> Profile {
+    fn profile(&self, range: &RangeView, work: Workload) -> Slicer {
         let sample = |_| {
             let first = key(keys(range).start + self.rng.below(keys(range).count() as u64));
             let last = if work.is_tied { key(KEYS - 1) } else { first.clone() };
             KeySample { first, last, is_write: work.follow > 0.0, cpu_ns: 1_000 }
         };
-        Profile::new(&range.span.start, &(0..600).map(sample).collect::<Vec<_>>(), |key| Some(key.clone()))
+        let profile =
+            |span: &Span, samples: &[KeySample]| Profile::new(&span.start, samples, |key| Some(key.clone()));
+        Slicer::new(range, &(0..600).map(sample).collect::<Vec<_>>(), AlignedIndexes::default(), profile)
     }
 
     /// Plans as the balancer does. A step takes two seconds. Returns the rate at the end.
@@ -146,12 +150,9 @@ impl Model {
                 execute(&mut self.view, &step);
                 self.changes.push(step.reason);
             }
-            for (id, at, reason) in view.splits().into_iter().rev() {
-                let left = self.view.ranges.get_mut(&id).expect("the range exists");
-                let span = Span::new(at.clone(), std::mem::replace(&mut left.span.end, at));
-                let right = RangeView { span, mergeable: true, ..left.clone() };
-                self.changes.push(reason);
-                self.view.ranges.insert(RangeId(1 + self.changes.len() as u64), right);
+            for division in view.divisions() {
+                self.changes.push(view.targets[0].reason);
+                divide(&mut self.view, division, RangeId(1 + self.changes.len() as u64));
             }
         }
         self.rate(work)

@@ -6,7 +6,8 @@ use catalog::zone::ZoneMap;
 use tokio::time::Instant;
 
 use super::*;
-use crate::placement::raft_groups::{ENABLED, Regrouping};
+use crate::placement::alignment::tests::key;
+use crate::placement::raft_groups::Regrouping;
 use crate::placement::ties::Ties;
 
 const IDLE_AFTER: Duration = Duration::from_secs(60);
@@ -21,29 +22,30 @@ struct Planner {
 impl Planner {
     /// The first range, and then ranges of rows with these leaseholders and 20 requests per second.
     fn new(leaders: &[u64]) -> Planner {
-        assert!(ENABLED.entry().set(1));
         let zones = ZoneMap::new(&catalog::Snapshot::default(), &Zone::default(), 3);
-        let row = |n: u8| Key::from([exec::first_row_key().as_bytes(), &[n]].concat());
+        let row = |n: u16| Key::from([exec::first_row_key().as_bytes(), &n.to_be_bytes()].concat());
         let mut view =
             cluster(&[""; 3], [1].iter().chain(leaders).map(|at| range(&[1, 2, 3], *at, MIB)).collect());
         for (n, range) in (0..).zip(view.ranges.values_mut()) {
             range.span = Span::new(if n == 0 { Key::MIN } else { row(n) }, row(n + 1));
             (range.zone, range.load.requests) = (zones.at(&range.span).clone(), 20.0);
         }
+        view.shares_groups = true;
         Planner { view, zones, regrouping: Regrouping::default(), now: Instant::now() }
     }
 
-    /// The ids of the ranges that leave.
+    /// The ids of the ranges that leave, and of the groups that are split or halved.
     fn advise(&mut self, ties: &[(u64, u64, f64)]) -> Vec<u64> {
         let ties = Ties(ties.iter().map(|(a, b, rate)| ((RangeId(*a), RangeId(*b)), *rate)).collect());
         self.view.joins.clear();
-        let leaves = self.regrouping.advise(&mut self.view, (&self.zones, &ties), IDLE_AFTER, self.now);
-        leaves.iter().map(|leave| leave.range.0).collect()
+        let advice = self.regrouping.advise(&mut self.view, (&self.zones, &ties), IDLE_AFTER, self.now);
+        let divided = advice.divisions.iter().map(|division| division.range.0);
+        divided.chain(advice.halves.iter().map(|half| half.group.0)).collect()
     }
 
-    fn joins(&mut self, ties: &[(u64, u64, f64)]) -> Vec<(u64, u64)> {
+    fn joins(&mut self, ties: &[(u64, u64, f64)]) -> Vec<Vec<u64>> {
         self.advise(ties);
-        self.view.joins.iter().map(|(a, b)| (a.0, b.0)).collect()
+        self.view.joins.iter().map(|groups| groups.iter().map(|id| id.0).collect()).collect()
     }
 
     fn host(&mut self) -> &mut RangeView {
@@ -52,7 +54,7 @@ impl Planner {
 
     /// Makes the ranges 3 and 4 guests of 2.
     fn grouped() -> Planner {
-        let mut planner = Planner::new(&[1, 1, 1]);
+        let mut planner = Planner::new(&[1; 4]);
         let descriptor = |id: RangeId, range: &RangeView| RangeDescriptor {
             id,
             span: range.span.clone(),
@@ -64,6 +66,7 @@ impl Planner {
         for id in [3, 4].map(RangeId) {
             group = group.joined(&descriptor(id, &planner.view.ranges.remove(&id).unwrap()));
         }
+        planner.host().guests = group.guests().cloned().collect();
         planner.view.raft_groups.insert(group.id, group);
         planner
     }
@@ -72,22 +75,58 @@ impl Planner {
 #[test]
 fn many_weak_ties_join_ranges_and_a_single_one_does_not() {
     let mut planner = Planner::new(&[1; 4]);
-    assert_eq!(planner.joins(&[(2, 3, 0.5)]), []);
-    assert_eq!(planner.joins(&[(1, 2, 50.0)]), [], "the system keys stay alone");
-    assert_eq!(planner.joins(&[(2, 3, 0.6), (2, 4, 0.5), (3, 5, 0.5), (4, 5, 0.6)]), [(2, 3), (4, 5)]);
+    assert!(planner.joins(&[(2, 3, 2.0)]).is_empty());
+    assert_eq!(planner.joins(&[(2, 3, 2.0), (2, 4, 1.0), (3, 5, 1.0), (4, 5, 2.0)]), [[2, 3, 4, 5]]);
     planner.host().bytes = 4 << 30;
-    assert_eq!(planner.joins(&[(2, 3, 50.0)]), []);
+    assert_eq!(planner.joins(&[(2, 3, 50.0), (3, 4, 10.0)]), [[3, 4]]);
 }
 
 #[test]
-fn the_leaderships_come_together_before_a_join() {
-    let mut planner = Planner::new(&[2, 3]);
-    planner.advise(&[(2, 3, 10.0)]);
-    let joining = |view: &View| plan(view).into_iter().find(|step| step.reason == Reason::Join).unwrap();
-    let first = joining(&planner.view);
-    assert_eq!((first.range, first.change), (RangeId(3), Change::Leader { to: NodeId(2) }));
-    execute(&mut planner.view, &first);
-    assert_eq!(joining(&planner.view).change, Change::Join { right: RangeId(3), generation: 1 });
+fn the_weak_ties_of_one_table_add_up() {
+    let ties: Vec<_> = (1..=10).map(|n| (2 * n, 2 * n + 1, 0.5)).collect();
+    let mut planner = Planner::new(&[1; 20]);
+    assert!(planner.joins(&ties).is_empty());
+    for (id, range) in planner.view.ranges.iter_mut().skip(1) {
+        range.span = Span::new(key(1, &[id.0]), key(1, &[id.0 + 1]));
+    }
+    assert_eq!(planner.joins(&ties).len(), 10);
+}
+
+#[test]
+fn a_range_with_system_keys_is_split_before_its_rows_join() {
+    let mut planner = Planner::new(&[1; 2]);
+    assert_eq!(planner.advise(&[(1, 2, 50.0)]), [1]);
+    assert!(planner.view.joins.is_empty());
+}
+
+#[test]
+fn a_weak_tie_to_a_guest_joins_its_busy_group() {
+    assert_eq!(Planner::grouped().joins(&[(4, 5, 0.5)]), [[2, 5]]);
+}
+
+#[test]
+fn three_hundred_ranges_of_three_nodes_join_in_fifty_plans() {
+    let mut planner = Planner::new(&(0..300).map(|n| 1 + n % 3).collect::<Vec<_>>());
+    let mut transfers = 0;
+    for _ in 0..50 {
+        let ids: Vec<u64> = planner.view.ranges.keys().skip(1).map(|id| id.0).collect();
+        planner.advise(&ids.windows(2).map(|pair| (pair[0], pair[1], 0.5)).collect::<Vec<_>>());
+        for step in plan(&planner.view).iter().filter(|step| step.reason == Reason::Join) {
+            transfers += usize::from(matches!(step.change, Change::Leader { .. }));
+            execute(&mut planner.view, step);
+        }
+    }
+    assert_eq!((planner.view.ranges.len(), transfers), (2, 200));
+}
+
+#[test]
+fn ranges_with_clients_at_different_nodes_stay_apart() {
+    let mut planner = Planner::new(&[2, 3, 1]);
+    for id in [2, 3].map(RangeId) {
+        let range = planner.view.ranges.get_mut(&id).unwrap();
+        (range.load.requests, range.is_with_clients, range.moved_recently) = (200.0, true, true);
+    }
+    assert_eq!(planner.joins(&[(2, 3, 50.0), (3, 4, 10.0)]), [[3, 4]]);
 }
 
 #[test]
@@ -96,9 +135,9 @@ fn the_pause_after_a_failed_join_doubles() {
     for seconds in [5, 10, 20] {
         planner.regrouping.join_has_failed(RangeId(3), planner.now);
         planner.now += Duration::from_secs(seconds - 1);
-        assert_eq!(planner.joins(&[(2, 3, 10.0)]), []);
+        assert!(planner.joins(&[(2, 3, 10.0)]).is_empty());
         planner.now += Duration::from_secs(1);
-        assert_eq!(planner.joins(&[(2, 3, 10.0)]), [(2, 3)]);
+        assert_eq!(planner.joins(&[(2, 3, 10.0)]), [[2, 3]]);
     }
 }
 
@@ -110,7 +149,7 @@ fn guests_leave_a_group_that_is_too_large_or_idle_or_has_another_zone() {
         change(&mut planner);
         planner.advise(&[])
     };
-    assert_eq!(leaving(|planner| planner.host().bytes = 5 << 30), [3]);
+    assert_eq!(leaving(|planner| planner.host().bytes = 5 << 30), [2]);
     assert_eq!(leaving(|planner| planner.host().zone = Arc::new(zone(&[("num_replicas", "5")]))), [3, 4]);
     assert_eq!(leaving(|planner| planner.now += IDLE_AFTER), [0_u64; 0]);
     assert_eq!(
@@ -120,14 +159,14 @@ fn guests_leave_a_group_that_is_too_large_or_idle_or_has_another_zone() {
 }
 
 #[test]
-fn a_group_that_fills_its_node_ends_only_if_another_node_has_room() {
+fn a_group_of_many_cores_is_halved_and_then_measured_again() {
     let mut planner = Planner::grouped();
     planner.view.is_measured = true;
-    planner.host().cost = Some(Cost { lead: 1.0, is_hot: true, ..Cost::default() });
-    for node in planner.view.nodes.values_mut() {
-        node.usage = Usage { cores: 2.0, utilization: 1.0, ..Usage::default() };
+    for (cores, seconds, halved) in
+        [(7.0, 0, vec![]), (9.0, 0, vec![2]), (9.0, 29, vec![]), (9.0, 1, vec![2])]
+    {
+        planner.host().cost = Some(Cost { lead: cores, is_hot: true, ..Cost::default() });
+        planner.now += Duration::from_secs(seconds);
+        assert_eq!(planner.advise(&[]), halved);
     }
-    assert_eq!(planner.advise(&[]), [0_u64; 0]);
-    planner.view.nodes.get_mut(&NodeId(3)).unwrap().usage.utilization = 0.2;
-    assert_eq!(planner.advise(&[]), [3, 4]);
 }
