@@ -25,7 +25,7 @@ pub(super) async fn carrier(
     form: Form,
 ) -> Result<Option<usize>, Error> {
     let keys = txn.deferred.keys();
-    let has_all = |part: &Part| keys.iter().all(|key| part.first <= *key && *key <= part.last);
+    let has_all = |part: &Part| keys.iter().all(|key| part.has(key));
     let is_alone = |at: &usize| parts.iter().filter(|other| other.piece == parts[*at].piece).count() == 1;
     let is_possible = form != Form::Open && !txn.deferred.must_settle;
     let found = parts.iter().position(has_all).filter(is_alone).filter(|_| is_possible);

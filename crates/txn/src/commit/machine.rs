@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::{Key, Span, Timestamp, invariant};
-use proto::{Decision, Evidence, KvError, Piece, Response, StageRecord, Staged, TxnRecord, TxnRef};
+use proto::{Decision, Evidence, KvError, Piece, Response, SpanSet, StageRecord, Staged, TxnRecord, TxnRef};
 
 use super::{Action, Command, Event, Form, Outcome, Part, Plan, PushFailure, Replan, Sent};
 use crate::error::Error;
@@ -1009,14 +1009,16 @@ impl Machine {
     fn spans(&self) -> Vec<Span> {
         let parts = &self.plan.parts;
         if parts.len() <= SPANS_MAX.get() {
-            return self.parts_with_intents(parts.len()).flat_map(Part::spans).collect();
+            let mut spans: Vec<Span> = self.parts_with_intents(parts.len()).flat_map(Part::spans).collect();
+            spans.sort_unstable();
+            return spans;
         }
         let together = parts.len().div_ceil(SPANS_MAX.get());
         let hull = |parts: &[super::Part]| {
-            let (first, last) = (parts.first()?, parts.last()?);
-            Some(Span::new(first.first.clone(), last.last.next()))
+            let (first, last) = (&parts.first()?.first, parts.iter().map(|part| &part.last).max()?);
+            Some(Span::new(first.clone(), last.next()))
         };
-        parts.chunks(together).filter_map(hull).collect()
+        parts.chunks(together).filter_map(hull).collect::<SpanSet>().into_spans()
     }
 
     fn staging(&self, stage: u32, commit_ts: Timestamp) -> TxnRecord {

@@ -24,6 +24,7 @@ mod deferred;
 mod forward;
 pub mod machine;
 mod new_id;
+mod parts;
 mod prepares;
 pub(crate) mod promises;
 pub(crate) mod shell;
@@ -62,7 +63,7 @@ pub enum Form {
 pub struct Plan {
     /// The protocol.
     pub form: Form,
-    /// In key order. [`Form::OneRange`] has exactly one.
+    /// In the order of their first keys. [`Form::OneRange`] has exactly one.
     pub parts: Vec<Part>,
     /// Read spans that no part validates.
     pub elsewhere: Vec<Span>,
@@ -90,6 +91,14 @@ pub struct Part {
 }
 
 impl Part {
+    /// Whether a key that the transaction writes belongs to it. A part with a list can have others between its keys.
+    fn has(&self, key: &Key) -> bool {
+        match self.listed.is_empty() {
+            true => self.first <= *key && *key <= self.last,
+            false => *key == self.last || self.listed.binary_search(key).is_ok(),
+        }
+    }
+
     /// The spans with its intents: single keys, if they are listed. To search a wider span, a range steps over the
     /// deleted marks of all intents that were there recently.
     fn spans(&self) -> Vec<Span> {

@@ -40,6 +40,7 @@ impl ReadAhead {
         let (mut last, mut bytes) = (at, parts[at].bytes);
         while at == self.unread
             && let Some(next) = parts.get(last + 1).filter(|next| bytes + next.bytes <= AHEAD_BYTES.get())
+            && next.first > parts[last].last
         {
             (last, bytes) = (last + 1, bytes + next.bytes);
         }
@@ -48,6 +49,9 @@ impl ReadAhead {
         let (mut asked, mut later, mut part) = (Vec::new(), BTreeMap::<usize, Vec<Write>>::new(), at);
         while let Some((key, value)) = cursor.next()? {
             part += usize::from(key > parts[part].last);
+            if !parts[part].has(&key) {
+                continue;
+            }
             let writes = if part == at { &mut asked } else { later.entry(part).or_default() };
             writes.push(Write { key, value });
         }

@@ -20,6 +20,7 @@ use tokio::sync::oneshot;
 use super::answer::{Answer, TASK_ENDED, not_sent};
 use super::deferred;
 use super::machine::{Setup, number};
+use super::parts::{Parts, WRITE_BYTES};
 use super::prepares::{Division, ReadAhead};
 use super::task::CommitTask;
 use super::{Action, Command, Event, Form, Machine, Outcome, Part, Plan, PushFailure, Replan, Sent};
@@ -35,8 +36,6 @@ use crate::registry::Registration;
 use crate::settle::{LostSends, SentCommit};
 use crate::transaction::{Committed, Transaction};
 
-/// The cost of a write in a command, beside its bytes.
-const WRITE_BYTES: u64 = 24;
 /// A commit with the keys of more steps than this is open. Otherwise all its prepares would be sent at once, and readers
 /// would wait for them.
 const STAGED_STEPS_MAX: usize = 2;
@@ -50,12 +49,6 @@ base::threshold! {
     INLINE_ROWS_MAX: u64 = 1024, Count "commit.inline_rows", drawn 1..=64;
     /// The keys whose ranges a commit looks up at once.
     PLAN_KEYS: usize = 1024, Count "commit.planned_keys", drawn 2..=32;
-    /// The size of the single keys that the record of a commit lists, with their overhead. Further keys are listed as
-    /// spans.
-    LISTED_BYTES_MAX: u64 = 8 << 10, Bytes "commit.listed_key_bytes", drawn 32..=(1 << 10);
-    /// A larger part of a commit lists no single keys. Those are resolved on a full disk too, so their values must be
-    /// small.
-    LISTED_PART_BYTES_MAX: u64 = 64 << 10, Bytes "commit.listed_part_bytes", drawn 64..=(2 << 10);
 }
 
 type Pending = Pin<Box<dyn Future<Output = Event> + Send>>;
@@ -552,7 +545,7 @@ async fn plan(
     let settings = &coordinator.settings;
     let keys_max =
         if planted::on(Bug::UnslicedPrepare) { usize::MAX } else { settings.admission.slice_keys() };
-    let mut planner = Planner { keys_max, bytes_max: settings.prepare_bytes_max, ..Planner::default() };
+    let mut planner = Parts::new(keys_max, settings.prepare_bytes_max);
     let mut cursor = txn.buffer.cursor(&Span::all(), false, txn.buffer.read_sequence(OwnWrites::All));
     let mut keys = Vec::new();
     let mut sizes = Vec::new();
@@ -578,14 +571,17 @@ async fn plan(
         }
     }
     drop(cursor);
-    let Planner { mut parts, keys, bytes, has_global_rows, .. } = planner;
-    let Some(first) = parts.first() else { return Ok(None) };
-    let last = parts.last().map_or_else(|| first.last.clone(), |part| part.last.clone());
-    let steps = keys.div_ceil(settings.admission.step_keys_max());
-    let together = parts.iter().all(|part| part.piece == first.piece);
+    let steps = planner.keys.div_ceil(settings.admission.step_keys_max());
+    let together = planner.parts.windows(2).all(|pair| pair[0].piece == pair[1].piece);
+    let is_one_command = together && steps == 1 && planner.bytes <= settings.commit_bytes_max;
+    if !openly && !is_one_command && steps <= STAGED_STEPS_MAX {
+        planner.join_by_piece();
+    }
+    let Parts { mut parts, bytes, has_global_rows, .. } = planner;
+    let Some(last) = parts.last().map(|part| part.last.clone()) else { return Ok(None) };
     let form = if openly {
         Form::Open
-    } else if together && steps == 1 && bytes <= settings.commit_bytes_max {
+    } else if is_one_command {
         parts = vec![Part { last, bytes, listed: Vec::new(), ..parts.swap_remove(0) }];
         Form::OneRange
     } else if parts.len() <= settings.evidence_count_max
@@ -622,77 +618,6 @@ async fn plan(
         plan.form = Form::Staged;
     }
     Ok(Some((plan, lease)))
-}
-
-#[derive(Default)]
-struct Planner {
-    parts: Vec<Part>,
-    keys_max: usize,
-    bytes_max: u64,
-    keys: usize,
-    /// Those of the last part.
-    part_keys: usize,
-    bytes: u64,
-    listed_bytes: u64,
-    /// Until placement has split a range, it can hold them among other keys.
-    has_global_rows: bool,
-}
-
-impl Planner {
-    fn add(&mut self, key: Key, bytes: u64, Place { piece, interval }: Place) {
-        self.has_global_rows |= datum::regions::is_global(key.as_bytes());
-        self.keys += 1;
-        self.part_keys += 1;
-        self.bytes += bytes;
-        let has_room = self.part_keys <= self.keys_max;
-        let size = |key: &Key| key.as_bytes().len() as u64 + WRITE_BYTES;
-        let fits = |part: &Part| {
-            // A part without a list is resolved as one span, which should not contain the ranges of other pieces.
-            let stays_listed = || {
-                (!part.listed.is_empty() || part.first == part.last)
-                    && self.listed_bytes + size(&part.last) <= LISTED_BYTES_MAX.get()
-                    && part.bytes + bytes <= LISTED_PART_BYTES_MAX.get()
-            };
-            part.piece == piece
-                && part.bytes + bytes <= self.bytes_max
-                && (interval == part.interval || stays_listed())
-        };
-        let joins = has_room && self.parts.last().is_some_and(fits);
-        match self.parts.last_mut() {
-            Some(part) if joins => {
-                part.bytes += bytes;
-                let previous = std::mem::replace(&mut part.last, key);
-                // A list that was given up must not begin again: it would lack keys.
-                if part.listed.is_empty() && previous != part.first {
-                    return;
-                }
-                self.listed_bytes += size(&previous);
-                part.listed.push(previous);
-                if self.listed_bytes > LISTED_BYTES_MAX.get() || part.bytes > LISTED_PART_BYTES_MAX.get() {
-                    self.listed_bytes -= std::mem::take(&mut part.listed).iter().map(size).sum::<u64>();
-                }
-            }
-            _ => {
-                self.part_keys = 1;
-                // A key from a temporary file would keep its whole block in memory, for each part until the commit ends.
-                let is_large = self.bytes > self.bytes_max;
-                let key = if is_large { Key::from(key.as_bytes()) } else { key };
-                if is_large && let Some(full) = self.parts.last_mut() {
-                    full.last = Key::from(full.last.as_bytes());
-                }
-                let (listed, reads) = Default::default();
-                self.parts.push(Part {
-                    piece,
-                    interval,
-                    first: key.clone(),
-                    last: key,
-                    listed,
-                    bytes,
-                    reads,
-                });
-            }
-        }
-    }
 }
 
 /// Assigns each read span in a piece with writes to the first part there. The others are validated separately,

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Key, NodeId, RangeId, Span, Timestamp};
-use proto::{IdleReport, RosterCursor, RosterEntry, RosterPage};
+use proto::{IdleReport, RosterCursor, RosterEntry, RosterPage, SpanSet};
 
 use crate::planted::{self, Bug};
 
@@ -67,16 +67,8 @@ impl IdleRanges {
             gap_start = key.clone();
         }
         parts.extend(Span::new(gap_start, Key::MAX).intersect(span));
-        parts.sort();
         // The nodes answer at different moments, so reports from before and after a split can overlap.
-        let mut joined: Vec<Span> = Vec::new();
-        for part in parts {
-            match joined.last_mut() {
-                Some(last) if part.start <= last.end => last.end = part.end.max(last.end.clone()),
-                _ => joined.push(part),
-            }
-        }
-        joined
+        SpanSet::new(parts).into_spans()
     }
 
     fn copy(&mut self, node: NodeId, page: RosterPage, touched: &mut BTreeSet<RangeId>) {
