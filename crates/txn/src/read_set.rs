@@ -11,7 +11,9 @@ use base::{Key, Span};
 
 /// Gaps that have keys with these prefixes stay open, and do not count for the limit. They would conflict in each retry:
 /// between the record and the checkpoint of a job lies its own heartbeat, and between two guards another table's barrier.
-const KEPT_OPEN: [&[u8]; 2] = [BACKGROUND_PREFIX, BARRIER_PREFIX];
+const KEPT_OPEN: [&[u8]; 3] = [BACKGROUND_PREFIX, BARRIER_PREFIX, CATALOG_PREFIX];
+/// The catalog has the barriers, and a version that each barrier and each DDL statement raises.
+const CATALOG_PREFIX: &[u8] = BARRIER_PREFIX.split_at(2).0;
 /// The gaps of a prefix are joined like all others if more than these would be open.
 const OPEN_GAPS_MAX: usize = 1_000;
 
@@ -197,6 +199,17 @@ mod tests {
             [1, 2, 3, 4, 5].map(|table| set.contains(&barrier(table))),
             [false, true, false, true, false]
         );
+    }
+
+    #[test]
+    fn joined_spans_do_not_cover_the_version_of_the_catalog() {
+        let mut set = ReadSet::new(2);
+        for key in ["\x02cd1", "\x02cm1", "\x03a", "\x03b", "\x03c"] {
+            set.add(Span::point(Key::from(key.as_bytes())));
+        }
+        for unread in ["\x02cl1", "\x02cv"] {
+            assert!(!set.contains(&Key::from(unread.as_bytes())), "{unread:?}");
+        }
     }
 
     proptest! {
