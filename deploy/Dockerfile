@@ -1,5 +1,5 @@
-# An image with the binary that `cargo xtask build` makes, stripped, the libraries that it loads, and the authorities
-# that HTTPS to S3 needs.
+# An image with the binary that `cargo xtask build` makes, stripped, the libraries that it loads, the authorities
+# that HTTPS to S3 needs, and the manual.
 # Build it in the top folder of the repository:
 #
 #   cargo xtask build
@@ -21,7 +21,11 @@ RUN set -e; \
 FROM scratch
 COPY --from=files /files /
 COPY --from=files --chown=1000:1000 /volume /
-# The last layer, and the only one that changes from one version to the next.
+# Only the layers from here on change from one version to the next.
+COPY docs /usr/share/doc/holdfast/docs
+COPY deploy/monitoring /usr/share/doc/holdfast/deploy/monitoring
+COPY proto/admin.proto /usr/share/doc/holdfast/proto/admin.proto
+COPY tests/security/privilege_rules.txt /usr/share/doc/holdfast/tests/security/privilege_rules.txt
 COPY --from=files /holdfast /usr/local/bin/holdfast
 ENV PATH=/usr/local/bin
 # The node writes only to its data directory, so the root file system can be read-only. Mount a volume at /data.

@@ -1,7 +1,9 @@
 //! `cargo xtask package [--binary PATH]`: a `.tar.gz`, a `.deb`, and an archive of the debug symbols.
 //!
 //! Standard output has the paths of the first two and nothing else, so that scripts can use it. The files that the packages
-//! have besides the binary are in `deploy/package`.
+//! have besides the binary and the manual are in `deploy/package`.
+
+mod manual;
 
 use std::ffi::c_int;
 use std::fs::{self, File, Permissions};
@@ -121,6 +123,7 @@ impl Release {
         for (shell, name, _) in COMPLETIONS {
             tree.write(&format!("completions/{name}"), self.completions(shell)?, FILE_MODE)?;
         }
+        manual::copy(&tree, "")?;
         self.tar(&tree, "")
     }
 
@@ -135,6 +138,7 @@ impl Release {
         let tree = Tree(self.work.join("deb"));
         tree.copy("usr/bin/holdfast", &self.binary, PROGRAM_MODE)?;
         tree.copy("usr/share/doc/holdfast/copyright", &root().join("LICENSE"), FILE_MODE)?;
+        manual::copy(&tree, "usr/share/doc/holdfast/")?;
         tree.copy("usr/lib/systemd/system/holdfast.service", &source("holdfast.service"), FILE_MODE)?;
         for (shell, _, path) in COMPLETIONS {
             tree.write(path, self.completions(shell)?, FILE_MODE)?;
