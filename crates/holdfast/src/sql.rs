@@ -8,9 +8,12 @@
 
 mod commands;
 mod connect;
+mod describe;
 mod input;
 mod interrupt;
+mod listings;
 mod output;
+mod pattern;
 mod session;
 mod terminal;
 
@@ -61,7 +64,10 @@ pub fn run(options: &SqlOptions) -> Result<ExitCode> {
     // All files are opened first, so that a wrong name does not leave the work half done.
     let mut inputs = options.file.iter().map(|path| Input::file(path)).collect::<Result<Vec<_>>>()?;
     inputs.extend(options.execute.iter().map(|text| Input::argument(text)));
-    let mut session = Session::open(options)?;
+    let mut session = match Session::open(options) {
+        Err(error) if error.is::<connect::Interrupted>() => return Ok(ExitCode::from(INTERRUPTED)),
+        opened => opened?,
+    };
     if inputs.is_empty() {
         inputs.push(if io::stdin().is_terminal() { Input::terminal()? } else { Input::stdin() });
     }
@@ -139,7 +145,7 @@ fn run_line(
             input.remember();
         }
         let place = input.name().map(|name| format!("{name}:{}", input.line_number()));
-        return commands::run(session, line.trim(), place.as_deref());
+        return commands::run(session, line.trim(), place.as_deref(), input.is_interactive());
     }
     let statements = splitter.push(line, input.line_number());
     if splitter.is_empty() {

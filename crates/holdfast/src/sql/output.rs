@@ -1,4 +1,4 @@
-//! [`Printer`]: results as a table or as CSV. Also errors and notices.
+//! [`Printer`]: results as a table, as records or as CSV. Also errors and notices.
 //!
 //! Values come from any user of the database, so control characters never reach a terminal: they could change what it
 //! shows. CSV and the data of COPY are exact when they go to a file or a pipe.
@@ -15,6 +15,8 @@ const MEASURED_ROWS: usize = 1_000;
 const MEASURED_BYTES: usize = 1 << 20;
 /// A wider value does not widen its column.
 const WIDTH_MAX: usize = 200;
+/// The line above a record fits any terminal.
+const RULE_WIDTH_MAX: usize = 80;
 const NULL: &str = "NULL";
 
 /// How results are printed.
@@ -26,10 +28,22 @@ pub enum Format {
     Csv,
 }
 
+/// Whether each column gets a line of its own: `\x`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Expanded {
+    /// Never.
+    Off,
+    /// Always.
+    On,
+    /// If the table is wider than the terminal.
+    Auto,
+}
+
 /// Prints the result of one statement.
 pub struct Printer {
     out: BufWriter<Stdout>,
     format: Format,
+    expanded: Expanded,
     is_terminal: bool,
     /// `None` without a result set.
     rows: Option<u64>,
@@ -37,6 +51,8 @@ pub struct Printer {
     held: Vec<Vec<String>>,
     held_bytes: usize,
     columns: Option<Vec<Column>>,
+    /// The names of the columns, if rows are printed as records.
+    labels: Option<Vec<String>>,
 }
 
 struct Column {
@@ -46,15 +62,30 @@ struct Column {
 
 impl Printer {
     /// A printer for standard output.
-    pub fn new(format: Format) -> Printer {
+    pub fn new(format: Format, expanded: Expanded) -> Printer {
         let (out, is_terminal) =
             (BufWriter::with_capacity(64 << 10, io::stdout()), io::stdout().is_terminal());
-        Printer { out, format, is_terminal, rows: None, held: Vec::new(), held_bytes: 0, columns: None }
+        Printer {
+            out,
+            format,
+            expanded,
+            is_terminal,
+            rows: None,
+            held: Vec::new(),
+            held_bytes: 0,
+            columns: None,
+            labels: None,
+        }
     }
 
     /// A result set with these columns begins.
     pub fn begin<'a>(&mut self, names: impl Iterator<Item = &'a str>) -> io::Result<()> {
         self.rows = Some(0);
+        if self.expanded == Expanded::On {
+            self.labels =
+                Some(names.map(if self.format == Format::Csv { csv_field } else { printable }).collect());
+            return Ok(());
+        }
         self.line(&names.map(Some).collect::<Vec<_>>())
     }
 
@@ -82,6 +113,8 @@ impl Printer {
         if self.format == Format::Table {
             self.release()?;
             match (self.rows, tag) {
+                // Records have numbers.
+                (Some(1..), _) if self.labels.is_some() => {}
                 (Some(1), _) => writeln!(self.out, "(1 row)")?,
                 (Some(rows), _) => writeln!(self.out, "({rows} rows)")?,
                 (None, Some(tag)) => writeln!(self.out, "{}", printable(tag))?,
@@ -95,9 +128,20 @@ impl Printer {
         if self.format == Format::Csv {
             let fields: Vec<String> =
                 values.iter().map(|value| value.map(csv_field).unwrap_or_default()).collect();
-            return self.copy_data((fields.join(",") + "\n").as_bytes());
+            let text: String = match &self.labels {
+                Some(labels) => labels
+                    .iter()
+                    .zip(&fields)
+                    .map(|(label, field)| [label.as_str(), ",", field.as_str(), "\n"].concat())
+                    .collect(),
+                None => fields.join(",") + "\n",
+            };
+            return self.copy_data(text.as_bytes());
         }
         let cells: Vec<String> = values.iter().map(|value| printable(value.unwrap_or(NULL))).collect();
+        if let Some(labels) = &self.labels {
+            return record(&mut self.out, self.rows.unwrap_or(0), labels, &cells);
+        }
         if let Some(columns) = &self.columns {
             return writeln!(self.out, "{}", table_line(&cells, columns));
         }
@@ -124,9 +168,35 @@ impl Printer {
         };
         let columns = self.columns.insert((0..header.len()).map(measure).collect());
         let rule: Vec<String> = columns.iter().map(|column| "-".repeat(column.width + 2)).collect();
-        writeln!(self.out, "{}\n{}", table_line(header, columns), rule.join("+"))?;
+        let rule = rule.join("+");
+        let is_wider =
+            |limit: usize| rule.len() > limit || rows.iter().flatten().any(|cell| cell.width() > limit);
+        if self.expanded == Expanded::Auto && terminal_width().is_some_and(is_wider) {
+            self.labels = Some(header.clone());
+            return (1..).zip(rows).try_for_each(|(number, row)| record(&mut self.out, number, header, row));
+        }
+        writeln!(self.out, "{}\n{rule}", table_line(header, columns))?;
         rows.iter().try_for_each(|row| writeln!(self.out, "{}", table_line(row, columns)))
     }
+}
+
+/// Prints a row with one line for each column.
+fn record(out: &mut impl io::Write, number: u64, labels: &[String], cells: &[String]) -> io::Result<()> {
+    let widest = |texts: &[String]| texts.iter().map(|text| text.width()).max().unwrap_or(0);
+    let (label_width, title) = (widest(labels), format!("-[ RECORD {number} ]"));
+    let width = (label_width + 3 + widest(cells)).min(RULE_WIDTH_MAX);
+    writeln!(out, "{title:-<width$}")?;
+    labels.iter().zip(cells).try_for_each(|(label, cell)| {
+        writeln!(out, "{label}{} | {cell}", " ".repeat(label_width - label.width()))
+    })
+}
+
+/// `None` if standard output is no terminal.
+fn terminal_width() -> Option<usize> {
+    let mut size = libc::winsize { ws_row: 0, ws_col: 0, ws_xpixel: 0, ws_ypixel: 0 };
+    // SAFETY: the call only writes `size`, which outlives it. If it fails, the width stays 0.
+    unsafe { libc::ioctl(libc::STDOUT_FILENO, libc::TIOCGWINSZ, &raw mut size) };
+    (size.ws_col > 0).then_some(size.ws_col.into())
 }
 
 fn table_line(cells: &[String], columns: &[Column]) -> String {

@@ -1,7 +1,7 @@
 //! [`Session`]: runs one statement at a time, and prints its result or its error.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read as _};
+use std::io::{self, Read as _, Write as _};
 use std::pin::pin;
 use std::time::Duration;
 
@@ -10,14 +10,16 @@ use bytes::Bytes;
 use futures::{SinkExt as _, TryStreamExt as _};
 use import::Statement;
 use tokio::runtime::Runtime;
-use tokio_postgres::SimpleQueryMessage;
+use tokio::time::Instant;
 use tokio_postgres::error::{ErrorPosition, SqlState};
+use tokio_postgres::types::Type;
+use tokio_postgres::{Row, SimpleQueryMessage};
 
 use super::SqlOptions;
-use super::connect::{Connection, connect};
+use super::connect::{Connection, Interrupted, Target, connect};
 use super::input::{Input, Line};
 use super::interrupt::Interrupt;
-use super::output::{self, Format, Printer};
+use super::output::{self, Expanded, Format, Printer};
 
 /// The data of `COPY FROM` are sent in messages of about this size.
 const COPY_CHUNK_BYTES: usize = 64 << 10;
@@ -28,6 +30,10 @@ const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 pub struct Session {
     /// What `\getenv` has read.
     pub variables: BTreeMap<String, String>,
+    /// Set by `\x`.
+    pub expanded: Expanded,
+    /// Set by `\timing`.
+    pub is_timed: bool,
     connection: Connection,
     runtime: Runtime,
     interrupt: Interrupt,
@@ -89,12 +95,14 @@ impl Session {
     /// Connects.
     pub fn open(options: &SqlOptions) -> Result<Session> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let connection = runtime.block_on(connect(options))?;
+        let connection = runtime.block_on(connect(Target::of(options)))?;
         let listening = async { Interrupt::listen(connection.client.cancel_token(), connection.tls.clone()) };
         let interrupt = runtime.block_on(listening)?;
         let (format, transaction) = (options.format, Transaction::None);
         Ok(Session {
             variables: BTreeMap::new(),
+            expanded: Expanded::Off,
+            is_timed: false,
             connection,
             runtime,
             interrupt,
@@ -102,6 +110,20 @@ impl Session {
             transaction,
             is_open: true,
         })
+    }
+
+    /// Replaces the connection. After a failure, the old one is as it was.
+    pub fn reconnect(&mut self, target: Target) -> Result<(), Failure> {
+        let new = match self.runtime.block_on(connect(target)) {
+            Err(error) if error.is::<Interrupted>() => return Err(Failure::Interrupted),
+            connected => connected?,
+        };
+        self.interrupt.follow(new.client.cancel_token(), new.tls.clone());
+        close(&self.runtime, std::mem::replace(&mut self.connection, new));
+        if std::mem::replace(&mut self.transaction, Transaction::None) != Transaction::None {
+            output::complain("WARNING: the open transaction was rolled back");
+        }
+        Ok(())
     }
 
     /// Runs a statement. `script` names its file.
@@ -120,7 +142,8 @@ impl Session {
             );
             return Err(Failure::Reported);
         }
-        let mut printer = Printer::new(self.format);
+        let mut printer = Printer::new(self.format, self.expanded);
+        let begun = Instant::now();
         self.interrupt.begin();
         let done = self.runtime.block_on(async {
             match statement.copy_direction() {
@@ -129,7 +152,7 @@ impl Session {
                 None => self.query(sql, &mut printer).await,
             }
         });
-        let is_cancelled = self.interrupt.end();
+        let (is_cancelled, took) = (self.interrupt.end(), begun.elapsed());
         let done = done.and_then(|count| {
             let tag = count.map(|count| tag(&words, count, self.transaction));
             self.transaction = transaction_after(&words, self.transaction);
@@ -137,10 +160,48 @@ impl Session {
         });
         // The rows before an error come first.
         drop(printer);
-        match done.map_err(|failure| self.fail(failure, statement, script)) {
-            Ok(()) | Err(Failure::Reported) if is_cancelled => Err(Failure::Interrupted),
-            other => other,
+        let done = done.map_err(|failure| self.fail(failure, statement, script));
+        if self.is_timed && matches!(done, Ok(()) | Err(Failure::Reported)) {
+            self.say(&format!("Time: {:.3} ms", took.as_secs_f64() * 1000.0))?;
         }
+        unless_cancelled(done, is_cancelled)
+    }
+
+    /// Prints the result of a query of the shell's own. Its parameters and columns are text.
+    pub fn show(&mut self, sql: &str, parameters: &[Option<&str>]) -> Result<(), Failure> {
+        let (names, rows) = self.fetch(sql, parameters)?;
+        let mut printer = Printer::new(self.format, self.expanded);
+        printer.begin(names.iter().map(String::as_str))?;
+        for row in rows {
+            printer.row(&(0..row.len()).map(|at| row.try_get(at)).collect::<Result<Vec<_>, _>>()?)?;
+        }
+        Ok(printer.finish(None)?)
+    }
+
+    /// Runs such a query, and returns its first column.
+    pub fn first_column(&mut self, sql: &str, parameters: &[Option<&str>]) -> Result<Vec<String>, Failure> {
+        let (_, rows) = self.fetch(sql, parameters)?;
+        Ok(rows.iter().map(|row| row.try_get(0)).collect::<Result<Vec<String>, _>>()?)
+    }
+
+    /// Prints a message of the shell. Beside CSV, it goes to standard error.
+    pub fn say(&self, message: &str) -> Result<(), Failure> {
+        let message = output::printable(message);
+        match self.format {
+            Format::Table => writeln!(io::stdout(), "{message}")?,
+            Format::Csv => output::complain(&message),
+        }
+        Ok(())
+    }
+
+    /// What the connection was opened with.
+    pub fn target(&self) -> &Target {
+        &self.connection.target
+    }
+
+    /// The database, the role and the server, for people.
+    pub fn place(&self) -> &str {
+        &self.connection.place
     }
 
     /// The prompt: `*` in a transaction, `!` in a failed one.
@@ -169,11 +230,28 @@ impl Session {
 
     /// Says goodbye to the server.
     pub fn close(self) {
-        let Connection { client, driver, .. } = self.connection;
-        drop(client);
         if self.is_open {
-            drop(self.runtime.block_on(async { tokio::time::timeout(CLOSE_WITHIN, driver).await }));
+            close(&self.runtime, self.connection);
         }
+    }
+
+    /// The names of the columns, and the rows.
+    fn fetch(&mut self, sql: &str, parameters: &[Option<&str>]) -> Result<(Vec<String>, Vec<Row>), Failure> {
+        let client = &self.connection.client;
+        self.interrupt.begin();
+        let done = self.runtime.block_on(async {
+            let prepared = client.prepare_typed(sql, &vec![Type::TEXT; parameters.len()]).await?;
+            let names: Vec<String> =
+                prepared.columns().iter().map(|column| column.name().to_owned()).collect();
+            let rows: Vec<Row> =
+                client.query_raw(&prepared, parameters.iter().copied()).await?.try_collect().await?;
+            Ok::<_, Failure>((names, rows))
+        });
+        let is_cancelled = self.interrupt.end();
+        unless_cancelled(
+            done.map_err(|failure| self.fail(failure, &Statement::default(), None)),
+            is_cancelled,
+        )
     }
 
     /// Prints the rows. Without a result set, returns the number of rows that the statement has changed.
@@ -296,6 +374,19 @@ impl CopyData<'_> {
             }
         }
         Ok((chunk, false))
+    }
+}
+
+fn close(runtime: &Runtime, connection: Connection) {
+    let Connection { client, driver, .. } = connection;
+    drop(client);
+    drop(runtime.block_on(async { tokio::time::timeout(CLOSE_WITHIN, driver).await }));
+}
+
+fn unless_cancelled<T>(done: Result<T, Failure>, is_cancelled: bool) -> Result<T, Failure> {
+    match done {
+        Ok(_) | Err(Failure::Reported) if is_cancelled => Err(Failure::Interrupted),
+        other => other,
     }
 }
 

@@ -64,7 +64,11 @@ impl Terminal {
     /// Adds the entry to the history, unless it may contain a password, a passphrase or a key.
     pub fn finish_entry(&mut self) {
         let entry = std::mem::take(&mut self.entry);
-        if entry.to_ascii_lowercase().contains("password") || sql_parser::without_secrets(&entry) != entry {
+        let has_url = |line: &str| line.trim_start().starts_with('\\') && line.contains("://");
+        if entry.to_ascii_lowercase().contains("password")
+            || entry.lines().any(has_url)
+            || sql_parser::without_secrets(&entry) != entry
+        {
             return;
         }
         if let (Ok(true), Some(path)) = (self.editor.add_history_entry(entry.trim()), &self.history)
