@@ -11,6 +11,7 @@ mod cpu;
 mod data_dir;
 mod debug;
 mod demo;
+mod diagnosis;
 mod encryption;
 mod engine_sizes;
 mod external_io;

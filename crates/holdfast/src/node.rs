@@ -13,6 +13,7 @@ use server::cluster::admin::{self, AdminError};
 use server::cluster::join_service::{Answer, Question};
 
 use crate::cluster_version;
+use crate::diagnosis::{Flag, diagnose};
 use crate::options::{DepartureOptions, NodeCommand, NodeOptions};
 
 /// Interval between two looks at the progress of a removal.
@@ -134,13 +135,16 @@ async fn decommission(options: &DepartureOptions) -> Result<()> {
 impl NodeOptions {
     /// The same options for another node.
     pub fn at(&self, addr: &str) -> NodeOptions {
-        NodeOptions { rpc_addr: addr.to_owned(), certs_dir: self.certs_dir.clone() }
+        NodeOptions { rpc_addr: addr.to_owned(), certs_dir: self.certs_dir.clone(), is_listed: true }
     }
 
     /// Calls the API of the node.
     pub async fn call<T>(&self, call: impl AsyncFnOnce(Client) -> Result<T, Error>) -> Result<T> {
         let client = Client::new(self.env()?, self.rpc_addr.clone());
-        call(client).await.map_err(|error| self.explain(error))
+        match call(client).await {
+            Ok(answer) => Ok(answer),
+            Err(error) => Err(self.explain(error).await),
+        }
     }
 
     /// The nodes of the cluster.
@@ -151,8 +155,9 @@ impl NodeOptions {
     /// Sends a question for which the API has no call.
     pub async fn ask(&self, question: Question, within: Duration) -> Result<Answer> {
         match admin::ask(&self.env()?, &self.rpc_addr, question, within).await {
-            Ok(Answer::Refused(why)) => Err(self.explain(Error::Refused(why))),
-            answer => answer.map_err(|error| self.explain(error.into())),
+            Ok(Answer::Refused(why)) => Err(self.explain(Error::Refused(why)).await),
+            Ok(answer) => Ok(answer),
+            Err(error) => Err(self.explain(error.into()).await),
         }
     }
 
@@ -168,14 +173,17 @@ impl NodeOptions {
         Ok(env.with_net(Arc::new(net)))
     }
 
-    /// The error of a call, for the operator.
-    pub fn explain(&self, error: Error) -> anyhow::Error {
-        match error {
-            Error::Unanswered(AdminError::Silent(error)) if self.certs_dir.is_none() => {
-                anyhow!("{error} (a secure cluster needs --certs-dir)")
+    /// The error of a call, for the operator. If the address that the user gave has failed, it names the cause.
+    pub async fn explain(&self, error: Error) -> anyhow::Error {
+        let Error::Unanswered(error) = error else { return anyhow!("{}: {error}", self.rpc_addr) };
+        if !self.is_listed
+            && let Ok(own) = self.env()
+        {
+            let (plain, secure) = (base::env::os::env(), self.certs_dir.as_ref().map(|_| &**own.net()));
+            if let Some(cause) = diagnose(&error, &**plain.net(), secure).await {
+                return anyhow!(cause.message(&self.rpc_addr, Flag::RpcAddr));
             }
-            Error::Unanswered(error) => error.into(),
-            error => anyhow!("{}: {error}", self.rpc_addr),
         }
+        error.into()
     }
 }

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::{Args, Parser, Subcommand};
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// Invalid or contradictory options: exit status 2.
 #[derive(Debug, thiserror::Error)]
@@ -96,6 +97,9 @@ pub struct NodeOptions {
     /// For a secure cluster: a directory with ca.crt, and the certificate and key of the client root or of a node.
     #[arg(long, env = "HOLDFAST_CERTS_DIR", value_name = "DIR")]
     pub certs_dir: Option<PathBuf>,
+    /// The address comes from the cluster, and not from the user.
+    #[arg(skip)]
+    pub is_listed: bool,
 }
 
 /// Options of `holdfast start`.
@@ -206,23 +210,28 @@ pub struct StartOptions {
     /// How many of these connections only superusers get [default: 3; at most half of them].
     #[arg(long, env = "HOLDFAST_SUPERUSER_RESERVED_CONNECTIONS", value_name = "N")]
     pub superuser_reserved_connections: Option<usize>,
-    /// Greatest size of a statement in bytes [default: 134217728; less in a container below 8 GiB].
-    #[arg(long, env = "HOLDFAST_MAX_STATEMENT_BYTES", value_name = "BYTES")]
+    /// Greatest size of a statement [default: 128MB; less in a container below 8 GiB].
+    #[arg(long, env = "HOLDFAST_MAX_STATEMENT_BYTES", value_name = "BYTES", value_parser = byte_size::flag::<usize>)]
+    #[serde(deserialize_with = "size")]
     pub max_statement_bytes: Option<usize>,
-    /// Memory of the whole process in bytes, from which the other sizes follow [default: the limit of its cgroup].
-    #[arg(long, env = "HOLDFAST_PROCESS_BYTES", value_name = "BYTES")]
+    /// Memory of the whole process, from which the other sizes follow [default: the limit of its cgroup].
+    #[arg(long, env = "HOLDFAST_PROCESS_BYTES", value_name = "BYTES", value_parser = byte_size::flag::<u64>)]
+    #[serde(deserialize_with = "size")]
     pub process_bytes: Option<u64>,
-    /// Memory for the queries and write buffers of all sessions together, in bytes [default: a fifth of the
-    /// container's limit; without a limit 2147483648].
-    #[arg(long, env = "HOLDFAST_MEMORY_BYTES", value_name = "BYTES")]
+    /// Memory for the queries and write buffers of all sessions together [default: a fifth of the
+    /// container's limit; without a limit 2GB].
+    #[arg(long, env = "HOLDFAST_MEMORY_BYTES", value_name = "BYTES", value_parser = byte_size::flag::<u64>)]
+    #[serde(deserialize_with = "size")]
     pub memory_bytes: Option<u64>,
-    /// Memory for the block cache, in bytes [default: a quarter of the container's limit, or an eighth below 4 GiB;
+    /// Memory for the block cache [default: a quarter of the container's limit, or an eighth below 4 GiB;
     /// without a limit an eighth of the machine's memory].
-    #[arg(long, env = "HOLDFAST_CACHE_BYTES", value_name = "BYTES")]
+    #[arg(long, env = "HOLDFAST_CACHE_BYTES", value_name = "BYTES", value_parser = byte_size::flag::<u64>)]
+    #[serde(deserialize_with = "size")]
     pub cache_bytes: Option<u64>,
-    /// Size at which recent writes are flushed from memory to a file, in bytes [default: 16 MiB for each core; at most a
+    /// Size at which recent writes are flushed from memory to a file [default: 16 MiB for each core; at most a
     /// 64th of the memory, and 256 MiB].
-    #[arg(long, env = "HOLDFAST_MEMTABLE_BYTES", value_name = "BYTES")]
+    #[arg(long, env = "HOLDFAST_MEMTABLE_BYTES", value_name = "BYTES", value_parser = byte_size::flag::<u64>)]
+    #[serde(deserialize_with = "size")]
     pub memtable_bytes: Option<u64>,
     /// How many compactions of data files run at once [default: half of the cores; at least 2].
     #[arg(long, env = "HOLDFAST_COMPACTION_THREADS", value_name = "N")]
@@ -246,8 +255,9 @@ pub struct StartOptions {
     /// How long a node may be silent before its replicas are rebuilt on other nodes [default: 5min].
     #[arg(long, env = "HOLDFAST_DEAD_AFTER", value_name = "DURATION")]
     pub dead_after: Option<String>,
-    /// Size at which a range is split, in bytes on disk [default: 268435456].
-    #[arg(long, env = "HOLDFAST_RANGE_MAX_BYTES", value_name = "BYTES")]
+    /// Size on disk at which a range is split [default: 256MB].
+    #[arg(long, env = "HOLDFAST_RANGE_MAX_BYTES", value_name = "BYTES", value_parser = byte_size::flag::<u64>)]
+    #[serde(deserialize_with = "size")]
     pub range_max_bytes: Option<u64>,
     /// Requests per second at which a range is split, if the cluster has several nodes; 0 means never [default: by CPU time].
     #[arg(long, env = "HOLDFAST_RANGE_MAX_REQUESTS", value_name = "N")]
@@ -258,8 +268,9 @@ pub struct StartOptions {
     /// How often the size of a range without writes is checked, to split it; at most once a second [default: 1min].
     #[arg(long, env = "HOLDFAST_SIZE_CHECK_INTERVAL", value_name = "DURATION")]
     pub size_check_interval: Option<String>,
-    /// How fast the node sends data to new replicas, in bytes per second; 0 means no limit [default: 33554432].
-    #[arg(long, env = "HOLDFAST_REBALANCE_RATE", value_name = "BYTES")]
+    /// How much data the node sends to new replicas in a second; 0 means no limit [default: 32MB].
+    #[arg(long, env = "HOLDFAST_REBALANCE_RATE", value_name = "BYTES", value_parser = byte_size::flag::<u64>)]
+    #[serde(deserialize_with = "size")]
     pub rebalance_rate: Option<u64>,
     /// Do not raise the cluster version above this one, so that nodes can go back to the binary of that version. One node
     /// with this option is enough.
@@ -379,7 +390,21 @@ impl StartOptions {
 fn read(path: &Path) -> Result<StartOptions> {
     #[allow(clippy::disallowed_methods)] // Only the binary reads files outside of the data directory.
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-    toml::from_str(&text).map_err(|e| WrongOption(format!("{}: {}", path.display(), e.message())).into())
+    toml::from_str(&text).map_err(|error| {
+        // The line itself may have a secret.
+        let before = error.span().and_then(|span| text.get(..span.start));
+        let line = before.map(|before| format!(" (line {})", before.matches('\n').count() + 1));
+        WrongOption(format!("{}: {}{}", path.display(), error.message(), line.unwrap_or_default())).into()
+    })
+}
+
+/// A size in the configuration file: a number, or a string such as `"1GB"`.
+fn size<'de, D: Deserializer<'de>, T: TryFrom<u64>>(deserializer: D) -> Result<Option<T>, D::Error> {
+    let text = match toml::Value::deserialize(deserializer)? {
+        toml::Value::String(text) => text,
+        other => other.to_string(),
+    };
+    byte_size::flag(&text).map(Some).map_err(|why| D::Error::custom(format!("invalid value `{text}`: {why}")))
 }
 
 /// Parses a duration such as `250ms`, `30s`, `5min`, `4h`, `7d`.

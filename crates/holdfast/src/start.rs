@@ -288,6 +288,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let node = tokio::select! {
         node = listening.start(rocks.engines(), identify) => node,
         never = hint_at_pod_management() => never,
+        never = crate::diagnosis::watch_join(&env, settings.security.as_ref(), &settings.join) => never,
         // The start may wait for other nodes without limit, so it must be possible to stop it.
         _ = terminate.recv() => return Ok(()),
         _ = interrupt.recv() => return Ok(()),

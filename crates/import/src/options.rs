@@ -31,8 +31,8 @@ pub struct Options {
     /// Import files again that were already imported.
     #[arg(long)]
     pub again: bool,
-    /// Greatest size of a row in bytes.
-    #[arg(long, value_name = "BYTES", default_value_t = 32 << 20)]
+    /// Greatest size of a row.
+    #[arg(long, value_name = "BYTES", default_value = "32MB", value_parser = byte_size::flag::<usize>)]
     pub max_row_bytes: usize,
     /// Options for CSV files.
     #[command(flatten)]

@@ -52,7 +52,7 @@ pub enum Init {
         #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = value_parser!(i32).range(1..))]
         rows: i32,
         /// Size of each value, from 16 to 10000.
-        #[arg(long, value_name = "N", default_value_t = 100, value_parser = value_parser!(i32).range(16..=10_000))]
+        #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = value_bytes)]
         value_bytes: i32,
         #[command(flatten)]
         options: InitOptions,
@@ -133,6 +133,11 @@ pub struct RunOptions {
     /// Time between two lines of progress.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
     pub progress: Duration,
+}
+
+fn value_bytes(text: &str) -> Result<i32, &'static str> {
+    let bytes: i32 = byte_size::flag(text)?;
+    if (16..=10_000).contains(&bytes) { Ok(bytes) } else { Err("expected a size from 16 to 10000 bytes") }
 }
 
 fn duration(text: &str) -> Result<Duration, String> {

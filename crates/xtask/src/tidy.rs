@@ -26,6 +26,7 @@ use crate::{compile_time, golden};
 /// The layer of each crate; docs/internals/architecture.md says what each is for.
 const LAYERS: &[(&str, u32)] = &[
     ("hybrid-clock", 0),
+    ("byte-size", 0),
     ("golden", 0),
     ("workspace-hack", 0),
     ("base", 1),

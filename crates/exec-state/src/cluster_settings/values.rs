@@ -12,7 +12,9 @@ pub(super) fn parse(entry: &Entry, text: &str) -> Result<u64> {
     let (value, hint) = match entry.unit {
         Unit::Switch => (catalog::option_flag(text).map(u64::from), "Give true or false."),
         Unit::Count => (count(magnitude), "Give a whole number."),
-        Unit::Bytes => (size(magnitude), "Give a size such as '64MB'. The units are B, kB, MB, GB and TB."),
+        Unit::Bytes => {
+            (byte_size::parse(magnitude), "Give a size such as '64MB'. The units are B, kB, MB, GB and TB.")
+        }
         Unit::Time => (millis(magnitude), "Give a time such as '90s'. The units are ms, s, min, h and d."),
     };
     let invalid = |message: String| Error::new(sqlstate::INVALID_PARAMETER_VALUE, message);
@@ -55,21 +57,6 @@ pub(super) fn type_letter(unit: Unit) -> &'static str {
 fn count(text: &str) -> Option<u64> {
     let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     is_number.then(|| text.parse().unwrap_or(u64::MAX))
-}
-
-/// As in PostgreSQL, each unit is 1,024 times the one before. Fractions are rounded up, because 0 can mean "no limit".
-fn size(text: &str) -> Option<u64> {
-    let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let power = match unit.trim().to_ascii_lowercase().as_str() {
-        "" | "b" => 0,
-        "kb" | "kib" => 1,
-        "mb" | "mib" => 2,
-        "gb" | "gib" => 3,
-        "tb" | "tib" => 4,
-        _ => return None,
-    };
-    Some((number.parse::<f64>().ok()? * 1024_f64.powi(power)).ceil() as u64)
 }
 
 /// Fractions are rounded up, because 0 can mean "off".

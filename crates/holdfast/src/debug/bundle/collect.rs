@@ -51,7 +51,10 @@ pub async fn cluster(first: &NodeOptions, timeout: Duration) -> Result<Vec<NodeF
     let env = &first.env()?;
     let source = Source { env, addr: &first.rpc_addr, begun: Instant::now(), timeout };
     let (met, listed) = join(source.ask(Question::Meet), source.ask(Question::Nodes)).await;
-    let answers = met.and_then(|met| Ok((met, listed?))).map_err(|error| first.explain(error.into()));
+    let answers = match (met, listed) {
+        (Ok(met), Ok(listed)) => Ok((met, listed)),
+        (Err(error), _) | (_, Err(error)) => Err(first.explain(error.into()).await),
+    };
     let begun = Instant::now();
     let (Answer::Member(identity), Answer::Nodes(nodes)) = answers.context("cannot list the nodes")? else {
         return Ok(vec![Source { begun, ..source }.files(None).await]);
