@@ -25,6 +25,8 @@ This page is generated from `holdfast --help`. To change it, edit the help in th
 
 A flag overrides its variable. For `holdfast start`, the variable overrides the key in the TOML file of `--config`.
 A duration is a whole number with the unit `ms`, `s`, `min`, `h` or `d`.
+A size (`BYTES`) is a number of bytes, or has the unit `kB`, `MB`, `GB` or `TB`, as in `1.5GB`. Each unit is 1,024 times the one before, so `MiB` is the same as `MB`.
+In the TOML file, a value with a unit needs quotes.
 Each command has `--help`. `holdfast --version` prints the version and the commit.
 """
 

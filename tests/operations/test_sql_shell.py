@@ -5,6 +5,7 @@ import fcntl
 import io
 import os
 import pty
+import re
 import select
 import shutil
 import signal
@@ -163,7 +164,7 @@ def test_bad_input_gets_one_line(database, tmp_path):
         ]:
             status, out, err = done
             assert (status, out, err.count("\n")) == (expected, "", 1) and text in err and "secret" not in err, done
-    for script in (b"SELECT 'a", b"/* SELECT 1;", b"\\x\n"):
+    for script in (b"SELECT 'a", b"/* SELECT 1;", b"\\nothing\n"):
         assert sql("--url", database, stdin=script)[:2] == (1, "")
 
 
@@ -237,6 +238,105 @@ def test_backslash_commands(database):
     assert show("\\q\nSELECT 1") == []
     assert any(line.startswith(r"\dt") for line in show(r"\?"))
     assert "42P01" in sql("--url", database, "-e", r"\d missing")[2]
+
+
+def rows(url, line):
+    """What a command prints as CSV, without its first header."""
+    status, out, err = sql("--url", url, "--format", "csv", "-e", line)
+    assert status == 0, err
+    return list(csv.reader(io.StringIO(out)))[1:]
+
+
+def test_listings_take_patterns(database):
+    psql(database, "-c", """
+        CREATE SCHEMA far; CREATE TABLE far.orders (a int); CREATE TABLE orders (id int PRIMARY KEY); CREATE TABLE "Or.d'er*" (a int);
+        CREATE VIEW v AS SELECT 1; CREATE MATERIALIZED VIEW m AS SELECT 1; CREATE SEQUENCE s; CREATE TYPE mood AS ENUM ('sad', 'glad');
+        CREATE FUNCTION twice(a int) RETURNS int LANGUAGE sql AS 'SELECT 2 * a'; COMMENT ON TABLE orders IS 'paid';
+        CREATE ROLE shell_group; CREATE ROLE shell_member LOGIN CONNECTION LIMIT 3 IN ROLE shell_group; GRANT SELECT ON orders TO shell_member""")
+    for line, names in {
+        r"\dt": ["far.orders", "public.Or.d'er*", "public.orders"], r"\dt ORD*": ["public.orders"], r"\dt *.order?": ["far.orders", "public.orders"],
+        '\\dt "Or.d\'er*"': ["public.Or.d'er*"], r'\dt "ord*"': [], r"\dt ';--": [], r"\dt pg_class": ["pg_catalog.pg_class"],
+        r"\di": ["public.orders_pkey"], r"\dv": ["public.v"], r"\dm": ["public.m"], r"\ds": ["public.s"], r"\dvs+": ["public.s", "public.v"],
+        r"\df": ["public.twice"], r"\dT": ["public.mood"], r"\dT integer": ["pg_catalog.int4"],
+    }.items():
+        assert [".".join(row[:2]) for row in rows(database, line)] == names, line
+    assert "pg_class" in [row[1] for row in rows(database, r"\dtS")]
+    assert [row[0] for row in rows(database, r"\dn+")] == ["far", "public"]
+    assert rows(database, r"\du shell_m*") == [["shell_member", "login, connection limit 3", "shell_group"]]
+    assert rows(database, r"\l+ holdfas?")[0][:3] == ["holdfast", "root", "UTF8"]
+    assert rows(database, r"\dx+ plpgsql")[0][:3] == ["plpgsql", "1.0", "pg_catalog"]
+    for line, cell in [(r"\dt+ orders", "paid"), (r"\df+", "SELECT 2 * a"), (r"\dT+", "sad, glad"), (r"\di", "orders"),
+                       (r"\dp orders", "root=arwdDxt/root, shell_member=r/root")]:
+        assert cell in rows(database, line)[0], line
+    for line, why in [(r"\dt a.b.c", "too many dots"), (r'\dt "a', "not closed"), (r"\dt a b", "double quotes"), (r"\dt (", "2201B"),
+                      (r"\du a.b", "no schema"), (r"\dp+", "no form with +"), (r"\dq", "unknown command"), (r"\d none*", "no relation matches")]:
+        status, out, err = sql("--url", database, "-e", line)
+        assert (status, out) == (1, "") and why in err, line
+
+
+def test_a_relation_in_detail(database):
+    psql(database, "-c", """
+        CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (1) TO (9);
+        CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (a int REFERENCES a); COMMENT ON COLUMN a.id IS 'the key';
+        CREATE POLICY own ON a USING (id > 0); CREATE VIEW v AS SELECT 1 AS one""")
+    shown = rows(database, r"\d+ a")
+    assert shown[0] == ["id", "integer", "not null", "", "", "the key"]
+    assert shown[-2:] == [["referenced by", "b FOREIGN KEY (a) REFERENCES a(id)"], ["policy", "own AS PERMISSIVE FOR ALL TO public USING ((id > 0))"]]
+    assert rows(database, r"\d+ t")[-2:] == [["partition key", "RANGE (id)"], ["partition", "t1 FOR VALUES FROM (1) TO (9)"]]
+    assert rows(database, r"\d+ v")[-1] == ["definition", " SELECT 1 AS one;"]
+    assert re.findall("Relation (.*)", sql("--url", database, "-e", r"\d public.t?")[1]) == ["t1"]
+
+
+def test_expanded_rows_and_timing(node, terminal):
+    url, query = node.url(), r"SELECT i, E'a\nb' AS 名前, NULL AS n FROM generate_series(1, 2) i"
+    record = "-[ RECORD {0} ]\ni    | {0}\n名前 | a\\nb\nn    | NULL\n"
+    assert sql("--url", url, "-e", r"\x", "-e", query, "-e", "SELECT 1 WHERE false", "-e", r"\x", "-e", "SELECT 1 AS a") == (
+        0, f"Expanded display is on.\n{record.format(1)}{record.format(2)}(0 rows)\nExpanded display is off.\n a\n---\n 1\n(1 row)\n", "")
+    status, out, err = sql("--url", url, "--format", "csv", "-e", r"\x on", "-e", r"\timing", "-e", "SELECT 'a,b' AS c, pg_sleep(0.02) IS NULL AS d",
+                           "-e", r"\timing off", "-e", "SELECT 1 AS e")
+    [took] = re.findall(r"^Time: (\d+\.\d{3}) ms$", err, re.MULTILINE)
+    assert (status, out) == (0, 'c,"a,b"\nd,f\ne,1\n') and float(took) >= 20
+    shown = terminal("--url", url, "-e", r"\x auto", "-e", "SELECT 1 AS a", "-e", "SELECT repeat('x', 150) AS b, repeat('y', 150) AS c").expect("\nc | y")
+    assert "(1 row)" in shown and shown.count("RECORD") == 1
+    for line in (r"\x wide", r"\timing 2"):
+        assert sql("--url", url, "-e", line)[:2] == (1, "")
+
+
+def test_a_script_connects_again_and_ends_if_that_fails(node, database):
+    psql(database, "-c", 'CREATE ROLE "Shell guest" LOGIN')
+    who = "SELECT current_database() || ' ' || current_user AS who"
+    host, port = node.sql_addr.split(":")
+    lines = [r"\c postgres", who, r'\c - "Shell guest"', who, rf"\connect holdfast - {host} {port}", who, rf"\c {node.url('postgres')}", who]
+    assert rows(database, ";\n".join(lines))[::2] == [["postgres root"], ["postgres Shell guest"], ["holdfast Shell guest"], ["postgres root"]]
+    assert sql("--url", node.url(), "-e", r"\conninfo")[1] == f'You are connected to database "holdfast" as user "root" at {node.sql_addr}.\n'
+    status, _, err = sql("--url", database, "-e", "BEGIN; CREATE TABLE t ()", "-e", r"\c", "-e", "CREATE TABLE t ()")
+    assert (status, err) == (0, "WARNING: the open transaction was rolled back\n")
+    for line, why in [(r"\c nowhere", "3D000"), (r"\c - - - x", "not a port"), (r"\c a b c d e", "takes a URL"), (r"\c 'a", "not closed"), (r"\c -x", "no options")]:
+        status, out, err = sql("--url", database, "-e", line, "-e", "SELECT 1")
+        assert (status, out) == (1, "") and why in err and "kept" not in err, line
+
+
+def test_a_person_keeps_the_connection_if_another_fails(node, terminal, tmp_path):
+    shell = terminal("--url", node.url(), HOME=tmp_path)
+    shell.expect("=> ")
+    shell.enter("BEGIN;\r", "=*> ")
+    assert "Previous connection kept" in shell.enter("\\c nowhere\r", "holdfast=*> ")
+    shell.enter(f"\\c postgres://root:hunter2@{node.sql_addr}/postgres\r", "postgres=> ")
+    shell.type("SELECT pg_sleep(603);\r")
+    eventually(lambda: sleeps(node.url(), 603))
+    assert "57014" in shell.enter("\x03")
+    assert "hunter2" not in (tmp_path / ".holdfast_history").read_text()
+
+
+def test_a_password_is_used_again_only_for_its_role_and_server(secure_node, terminal):
+    url = f"postgres://ann:pencil@{secure_node.sql_addr}/holdfast"
+    assert sql("--url", url, "-e", r"\c postgres", "-e", rf"\c - - - {secure_node.port}")[0] == 0
+    assert "wants a password for root" in sql("--url", url, "-e", r"\c - root")[2]
+    assert "wants a password for ann" in sql("--url", url, "-e", r"\c - - 127.1")[2]
+    shell = terminal("--url", url.replace(":pencil", ""), "-e", r"\c postgres")
+    shell.expect("Password for ann: ")
+    shell.type("pencil\n")
+    shell.expect('You are now connected to database "postgres"')
 
 
 @pytest.mark.long

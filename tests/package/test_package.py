@@ -44,6 +44,7 @@ class Files:
     bash: pathlib.Path
     zsh: pathlib.Path
     fish: pathlib.Path
+    manual: pathlib.Path
 
 
 def run(*command, status=0, **options):
@@ -100,7 +101,7 @@ def archive_files(packages, tmp_path_factory):
     (top,) = directory.iterdir()
     assert f"{top.name}.tar.gz" == packages[0].name
     return Files(top / "holdfast", top / "LICENSE", top / "holdfast.service", top / "holdfast.toml",
-                 top / "completions/holdfast.bash", top / "completions/_holdfast", top / "completions/holdfast.fish")
+                 top / "completions/holdfast.bash", top / "completions/_holdfast", top / "completions/holdfast.fish", top)
 
 
 @pytest.fixture(scope="module")
@@ -110,7 +111,7 @@ def deb_files(deb, tmp_path_factory):
     share = top / "usr/share"
     return Files(top / "usr/bin/holdfast", share / "doc/holdfast/copyright", top / "usr/lib/systemd/system/holdfast.service",
                  top / "etc/holdfast/holdfast.toml", share / "bash-completion/completions/holdfast",
-                 share / "zsh/vendor-completions/_holdfast", share / "fish/vendor_completions.d/holdfast.fish")
+                 share / "zsh/vendor-completions/_holdfast", share / "fish/vendor_completions.d/holdfast.fish", share / "doc/holdfast")
 
 
 @pytest.fixture(params=["archive", "deb"])
@@ -165,6 +166,11 @@ def test_licence_and_completions_are_there(files):
             run(shell, "-n", script)
     complete = 'source "$0"; COMP_WORDS=(holdfast node dec); COMP_CWORD=2; _holdfast holdfast dec node; echo "${COMPREPLY[@]}"'
     assert run("bash", "-c", complete, files.bash) == "decommission\n"
+
+
+def test_the_manual_and_the_alert_rules_are_there(files):
+    for path in ("docs/README.md", "docs/operate/runbooks/full-disk.md", "deploy/monitoring/alerts.yml"):
+        assert (files.manual / path).read_text() == (ROOT / path).read_text()
 
 
 def test_all_files_belong_to_root(packages):
