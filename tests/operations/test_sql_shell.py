@@ -1,5 +1,6 @@
 """`holdfast sql` against a real node: scripts, pipes, logins, and a terminal."""
 
+import contextlib
 import csv
 import fcntl
 import io
@@ -18,6 +19,7 @@ import termios
 import pytest
 
 from harness import eventually, psql
+from harness.relay import Relay
 
 # A terminal would change its title, clear its screen, and show the rest backwards.
 CONTROLS = r"E'a\x1b]0;x\x07\u009b2J\u202eb'"
@@ -332,7 +334,8 @@ def test_a_password_is_used_again_only_for_its_role_and_server(secure_node, term
     url = f"postgres://ann:pencil@{secure_node.sql_addr}/holdfast"
     assert sql("--url", url, "-e", r"\c postgres", "-e", rf"\c - - - {secure_node.port}")[0] == 0
     assert "wants a password for root" in sql("--url", url, "-e", r"\c - root")[2]
-    assert "wants a password for ann" in sql("--url", url, "-e", r"\c - - 127.1")[2]
+    with contextlib.closing(Relay(secure_node.sql_addr)) as other:
+        assert "wants a password for ann" in sql("--url", url, "-e", r"\c - - " + other.addr.replace(":", " "))[2]
     shell = terminal("--url", url.replace(":pencil", ""), "-e", r"\c postgres")
     shell.expect("Password for ann: ")
     shell.type("pencil\n")
