@@ -312,8 +312,12 @@ def test_a_script_connects_again_and_ends_if_that_fails(node, database):
     assert rows(database, ";\n".join(lines))[::2] == [["postgres root"], ["postgres Shell guest"], ["holdfast Shell guest"], ["postgres root"]]
     assert sql("--url", node.url(), "-e", r"\conninfo")[1] == f'You are connected to database "holdfast" as user "root" at {node.sql_addr}.\n'
     status, _, err = sql("--url", database, "-e", "BEGIN; CREATE TABLE t ()", "-e", r"\c", "-e", "CREATE TABLE t ()")
-    assert (status, err) == (0, "WARNING: the open transaction was rolled back\n")
-    for line, why in [(r"\c nowhere", "3D000"), (r"\c - - - x", "not a port"), (r"\c a b c d e", "takes a URL"), (r"\c 'a", "not closed"), (r"\c -x", "no options")]:
+    assert status == 1 and "would roll back the open transaction" in err
+    for key, status in [("secret", 0), ("guess", 1)]:
+        lines = [r"\restrict secret", r"\restrict guess", rf"\unrestrict {key}", r"\c postgres"]
+        assert sql("--url", database, *(word for line in lines for word in ("-e", line)))[0] == status
+    for line, why in [(r"\c nowhere", "3D000"), (r"\c - - - x", "not a port"), (r"\c a b c d e", "takes a URL"), (r"\c 'a", "not closed"), (r"\c -x", "no options"),
+                      (r"\c dbname=postgres", "needs a host")]:
         status, out, err = sql("--url", database, "-e", line, "-e", "SELECT 1")
         assert (status, out) == (1, "") and why in err and "kept" not in err, line
 

@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use super::listings::Listing;
 use super::output::Expanded;
 use super::pattern::Pattern;
-use super::session::{Failure, Session};
+use super::session::{Failure, Session, Transaction};
 use super::{Next, describe, output};
 
 const HELP: &str = r#"\d[+] NAME             show the columns, indexes and constraints of a table; + adds all other properties
@@ -69,8 +69,15 @@ pub fn run(
     let done = match (command, argument.trim()) {
         (r"\q", "") => return Ok(Next::Quit),
         (r"\?", "") => return Ok(writeln!(io::stdout(), "{HELP}").map(|()| Next::Continue)?),
-        // pg_dump writes these to turn off psql's commands that run programs. This shell has none.
-        (r"\restrict" | r"\unrestrict", _) => Ok(()),
+        // pg_dump writes these, so that commands which a server has smuggled into a dump can reach no other server.
+        (r"\restrict", key) => {
+            session.restriction.get_or_insert_with(|| key.to_owned());
+            Ok(())
+        }
+        (r"\unrestrict", key) => {
+            session.restriction.take_if(|own| own == key);
+            Ok(())
+        }
         (r"\getenv", names) if let [name, variable] = names.split_whitespace().collect::<Vec<_>>()[..] => {
             session.variables.extend(std::env::var(variable).ok().map(|value| (name.to_owned(), value)));
             Ok(())
@@ -125,6 +132,14 @@ fn switch(value: &str, is_on: bool) -> Option<bool> {
 
 /// As in psql, a person keeps the old connection after a failure. A script ends, or it would change the wrong database.
 fn reconnect(session: &mut Session, arguments: &str, is_interactive: bool) -> Result<(), Error> {
+    if session.restriction.is_some() {
+        return Err(r"\c is not allowed between \restrict and \unrestrict with its key".into());
+    }
+    if !is_interactive && session.transaction() != Transaction::None {
+        return Err(
+            "\\c would roll back the open transaction\nHINT: End it with COMMIT or ROLLBACK first.".into()
+        );
+    }
     let connected = match session.target().changed(&words(arguments)?) {
         Ok(target) => session.reconnect(target),
         Err(error) => Err(Failure::Other(error)),

@@ -76,7 +76,12 @@ impl Target {
         if arguments.len() > if url.is_some() { 1 } else { 4 } {
             bail!(r"\c takes a URL, or a database, a role, a host and a port");
         }
-        if url.is_some() {
+        if let Some(text) = &url {
+            // The default would be another server than the present one.
+            let config = import::Url::parse(text)?.config;
+            if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
+                bail!(r"a URL after \c needs a host; \c DATABASE keeps the server");
+            }
             return Ok(Target { url, certs_dir: self.certs_dir.clone(), ..Target::default() });
         }
         let port = argument(3).map(|port| port.parse::<u16>().map_err(|_| anyhow!("`{port}` is not a port")));
@@ -202,6 +207,15 @@ fn with_server(old: &Config, target: &Target) -> Config {
     }
     if let Some(limit) = old.get_connect_timeout() {
         new.connect_timeout(*limit);
+    }
+    if let Some(limit) = old.get_tcp_user_timeout() {
+        new.tcp_user_timeout(*limit);
+    }
+    if let Some(interval) = old.get_keepalives_interval() {
+        new.keepalives_interval(interval);
+    }
+    if let Some(retries) = old.get_keepalives_retries() {
+        new.keepalives_retries(retries);
     }
     let mut ports = old.get_ports();
     if let Some(host) = &target.host {

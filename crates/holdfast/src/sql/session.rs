@@ -34,6 +34,8 @@ pub struct Session {
     pub expanded: Expanded,
     /// Set by `\timing`.
     pub is_timed: bool,
+    /// The key of `\restrict`, until `\unrestrict` repeats it.
+    pub restriction: Option<String>,
     connection: Connection,
     runtime: Runtime,
     interrupt: Interrupt,
@@ -103,6 +105,7 @@ impl Session {
             variables: BTreeMap::new(),
             expanded: Expanded::Off,
             is_timed: false,
+            restriction: None,
             connection,
             runtime,
             interrupt,
