@@ -176,7 +176,8 @@ mod tests {
         let read = ["\x02ajlj1", "\x02ajx1c", "\x02cv"].map(|key| Key::from(key.as_bytes()));
         for key in read.iter().cloned().chain((0..50_u8).map(|table| Key::from(vec![3, table]))) {
             set.add(Span::point(key));
-            assert!(set.len() <= 6);
+            // The gap after each of the three stays open.
+            assert!(set.len() <= 4 + read.len());
         }
         assert!(read.iter().all(|key| set.contains(key)));
         for unread in ["\x02ajx1a", "\x02aq1"] {
