@@ -1,7 +1,8 @@
 //! [`Garbage`]: remembers what was deleted, and chooses the compactions that give its disk space back.
 //!
 //! A deletion only writes a mark. RocksDB drops the data when a compaction brings the two together, and it compacts
-//! only when levels grow. So without further writes, deleted data would stay for ever.
+//! only when levels grow. So without further writes, deleted data would stay for ever. A compaction also keeps what an
+//! open snapshot sees, so a deletion is planned only when the older snapshots have ended.
 //!
 //! ```text
 //!   deletions           ─────────        · · ·             ··········
@@ -55,6 +56,8 @@ struct State {
     is_growing: bool,
     /// How many looks have seen deletions that are in no plan yet.
     postponed: u32,
+    /// The lowest sequence number of the deletions that the last plan has left out because of a snapshot.
+    held_from: Option<u64>,
     plan: VecDeque<Slice>,
 }
 
@@ -74,6 +77,8 @@ struct Deletion {
     bytes: u64,
     /// The number of single keys.
     keys: u64,
+    /// No snapshot with at least this sequence number of RocksDB sees what was deleted.
+    sequence: u64,
 }
 
 impl Garbage {
@@ -96,13 +101,13 @@ impl Garbage {
                     // Now, because a snapshot of a range fills the same slice again. The log's write-ahead log also has
                     // the entries that are in no other file yet.
                     let bytes = slice.bytes(shared).max(if is_log { BYTES_MIN } else { 0 });
-                    self.add(Deletion { slice, bytes, keys: 0 });
+                    self.add(Deletion { slice, bytes, keys: 0, sequence: shared.db.latest_sequence_number() });
                 }
             }
         }
         if let Some((space, first, last, keys)) = single {
             let slice = Slice { space, start: first.to_vec(), end: [last, &[0]].concat() };
-            self.add(Deletion { slice, bytes: 0, keys });
+            self.add(Deletion { slice, bytes: 0, keys, sequence: shared.db.latest_sequence_number() });
         }
     }
 
@@ -117,7 +122,7 @@ impl Garbage {
                 // The marks of ranges are counted as one key each. A file that has little else is such a deletion.
                 let is_bare = 2 * file.num_deletions >= file.num_entries;
                 let bytes = if is_bare && file.num_deletions < KEYS_MIN { slice.bytes(shared) } else { 0 };
-                self.add(Deletion { slice, bytes, keys: file.num_deletions });
+                self.add(Deletion { slice, bytes, keys: file.num_deletions, sequence: 0 });
             }
         }
     }
@@ -138,6 +143,7 @@ impl Garbage {
                     deletion.slice.end = std::mem::take(&mut next.slice.end).max(deletion.slice.end.clone());
                     (deletion.bytes, deletion.keys) =
                         (deletion.bytes + next.bytes, deletion.keys + next.keys);
+                    deletion.sequence = deletion.sequence.max(next.sequence);
                 }
                 joins
             });
@@ -146,7 +152,7 @@ impl Garbage {
 
     /// The next slice to compact. Before it makes a new plan, it calls `flush`.
     pub fn next(&self, shared: &Shared, flush: impl FnOnce() -> Result<()>) -> Result<Option<Slice>> {
-        let deletions = {
+        let deletions: Vec<Deletion> = {
             let mut state = self.state.lock();
             if self.log_bytes.swap(0, Ordering::Relaxed) > LOG_IDLE_BYTES {
                 return Ok(None);
@@ -154,7 +160,10 @@ impl Garbage {
             if let Some(slice) = state.plan.pop_front() {
                 return Ok(Some(slice));
             }
-            let is_growing = std::mem::take(&mut state.is_growing);
+            // Under the lock, so that it follows each deletion in the list.
+            let oldest = oldest_snapshot(shared);
+            let is_released = state.held_from.take_if(|sequence| *sequence <= oldest).is_some();
+            let is_growing = std::mem::take(&mut state.is_growing) || is_released;
             if is_growing && state.postponed < POSTPONED_MAX {
                 state.postponed += 1;
                 return Ok(None);
@@ -162,7 +171,9 @@ impl Garbage {
             if std::mem::take(&mut state.postponed) == 0 {
                 return Ok(None);
             }
-            std::mem::take(&mut state.deletions)
+            let unseen = state.deletions.extract_if(.., |deletion| deletion.sequence <= oldest).collect();
+            state.held_from = state.deletions.iter().map(|deletion| deletion.sequence).min();
+            unseen
         };
         let planned = plan(shared, &deletions, flush);
         let mut state = self.state.lock();
@@ -173,6 +184,14 @@ impl Garbage {
         state.deletions.extend(deletions.into_iter().filter(|deletion| !is_planned(deletion)));
         state.plan = planned?.into();
         Ok(state.plan.pop_front())
+    }
+}
+
+/// The sequence number of the oldest open snapshot, or one above all others.
+fn oldest_snapshot(shared: &Shared) -> u64 {
+    match shared.db.property_int_value("rocksdb.oldest-snapshot-sequence") {
+        Ok(Some(sequence @ 1..)) => sequence,
+        _ => u64::MAX,
     }
 }
 
