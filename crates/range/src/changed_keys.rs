@@ -1,4 +1,4 @@
-//! [`ChangedKeys`]: the keys that were written lately, so that an export need not scan its range.
+//! [`ChangedKeys`]: the keys that were written lately, so that an export or a long validation need not scan its range.
 //!
 //! ```text
 //!   versions:  ─── any key ───────────┬── generation ──┬── generation ──┬── … ──► time
@@ -20,7 +20,7 @@ use base::metrics::{Counter, Gauge, Registry};
 use base::{Key, Span, Timestamp};
 use parking_lot::Mutex;
 use storage::keys::{Suffix, decode_mvcc_prefix, mvcc_span, split_mvcc};
-use storage::{Op, Space, WriteBatch};
+use storage::{Op, Reader, Space, WriteBatch};
 
 /// After an export, keys are listed for twice the age of its `after`, but at least for this long …
 const WINDOW_MIN: Duration = Duration::from_secs(60);
@@ -209,14 +209,31 @@ impl ChangedKeys {
         });
     }
 
-    /// The first keys of a span that may have versions above `after`, at most `keys_max`. `None` if they are not known. It
-    /// holds for snapshots that were taken before the call.
-    pub(crate) fn list(
+    /// The first keys of a span at which a reader may find a version above `after` or an intent (B2), at most `keys_max`.
+    /// `None` if they are not known.
+    pub(crate) fn candidates(
         &self,
-        span: &Span,
+        reader: &Reader,
+        mut span: Span,
         after: Timestamp,
         keys_max: usize,
     ) -> storage::Result<Option<KeyList>> {
+        let Some(KeyList { mut keys, end }) = self.list(&span, after, keys_max)? else { return Ok(None) };
+        span.end = end;
+        keys.extend(reader.keys_with_intents(&span, keys_max)?);
+        keys.sort();
+        keys.dedup();
+        // Either list may have been cut off, but only behind so many keys.
+        if let Some(last) = keys.get(keys_max - 1) {
+            span.end = last.next();
+            keys.truncate(keys_max);
+        }
+        Ok(Some(KeyList { keys, end: span.end }))
+    }
+
+    /// The first keys of a span that may have versions above `after`, at most `keys_max`. `None` if they are not known. It
+    /// holds for snapshots that were taken before the call.
+    fn list(&self, span: &Span, after: Timestamp, keys_max: usize) -> storage::Result<Option<KeyList>> {
         let state = self.0.lock();
         if after < state.since {
             return Ok(None);

@@ -9,6 +9,8 @@
 //! complete watch lists each key of its spans on which another transaction has an undecided intent, or a version above
 //! `since` (A7). A validation does all that it does otherwise, and looks at these keys only.
 //!
+//! After each slice the walk skips the keys that the range knows to be unchanged: all, if nobody has written to it.
+//!
 //! A watch is in memory. Without it, the next validation walks the spans again.
 
 use std::collections::BTreeMap;
@@ -19,9 +21,11 @@ use std::time::Duration;
 use base::{Key, Span, Timestamp, TxnId};
 use parking_lot::Mutex;
 use proto::{KvError, RangeDescriptor, SpanSet};
+use storage::Reader;
 use storage::mvcc::ValidationConflict;
 use tokio::time::Instant;
 
+use crate::changed_keys::KeyList;
 use crate::in_flight::Footprint;
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
@@ -191,7 +195,7 @@ impl Core {
                         (intents[0].0.clone(), KvError::Intents(intents))
                     }
                     None => {
-                        left = rest;
+                        left = rest.map(|rest| self.without_unchanged(&reader, rest, since)).transpose()?;
                         admission::yield_point().await;
                         continue;
                     }
@@ -208,5 +212,17 @@ impl Core {
         base::sometimes!("a long read was watched");
         watch.is_complete.store(true, Ordering::SeqCst);
         Ok(Watched::Yes(watch))
+    }
+
+    /// The span from its first key on that may have an intent, or a version above `since` (B4).
+    fn without_unchanged(&self, reader: &Reader, span: Span, since: Timestamp) -> Result<Span, KvError> {
+        if span.is_empty() {
+            return Ok(span);
+        }
+        let listed = self.changed_keys.candidates(reader, span.clone(), since, 1);
+        Ok(match listed.map_err(|e| e.into_kv(self.id))? {
+            Some(KeyList { keys, end }) => Span::new(keys.into_iter().next().unwrap_or(end), span.end),
+            None => span,
+        })
     }
 }

@@ -200,8 +200,8 @@ impl Options {
             options = options.get_options_from_string("memtable_max_range_deletions=1000")?;
             // A file that is ingested while any snapshot is open gets a sequence number. By default RocksDB then writes it
             // again only to remove that number. So it would drop what snapshots have kept, but `reclaim` does that.
-            options = options
-                .get_options_from_string(format!("bottommost_file_compaction_delay={}", u32::MAX))?;
+            options =
+                options.get_options_from_string(format!("bottommost_file_compaction_delay={}", u32::MAX))?;
         }
         options.set_compression_type(DBCompressionType::Lz4);
         options.set_level_compaction_dynamic_level_bytes(true);

@@ -101,7 +101,12 @@ impl Garbage {
                     // Now, because a snapshot of a range fills the same slice again. The log's write-ahead log also has
                     // the entries that are in no other file yet.
                     let bytes = slice.bytes(shared).max(if is_log { BYTES_MIN } else { 0 });
-                    self.add(Deletion { slice, bytes, keys: 0, sequence: shared.db.latest_sequence_number() });
+                    self.add(Deletion {
+                        slice,
+                        bytes,
+                        keys: 0,
+                        sequence: shared.db.latest_sequence_number(),
+                    });
                 }
             }
         }

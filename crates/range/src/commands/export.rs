@@ -81,7 +81,8 @@ pub(crate) async fn answer(
     while !rest.is_done() && rest.bytes_max > 0 && steps < STEPS_MAX.get() {
         // A job on this node runs the pages of many ranges in its own task, where `turn` does not wait.
         admission::wait_for_slice().await;
-        let listed = candidates(&reader, changed_keys, &rest, keys_max).map_err(|e| e.into_kv(range))?;
+        let listed = changed_keys.map(|keys| keys.candidates(&reader, rest.span(), rest.after, keys_max));
+        let listed = listed.transpose().map_err(|e| e.into_kv(range))?.flatten();
         has_scanned |= listed.is_none();
         // Not `paced`: a page is too short to become bulk work by itself, and there are many at once.
         let is_bulk =
@@ -114,31 +115,6 @@ pub(crate) async fn answer(
     let way = if has_scanned { &exports.scans } else { &exports.shortcuts };
     way.inc();
     Ok(Response::Export(ExportResponse { versions, next: rest.from }))
-}
-
-/// The first keys that the shortcut looks at: those that have changed, and those with intents (B2). `None` if there is no
-/// shortcut.
-fn candidates(
-    reader: &Reader,
-    changed_keys: Option<&ChangedKeys>,
-    rest: &ExportRequest,
-    keys_max: usize,
-) -> storage::Result<Option<KeyList>> {
-    let Some(changed_keys) = changed_keys else { return Ok(None) };
-    let mut span = rest.span();
-    let Some(KeyList { mut keys, end }) = changed_keys.list(&span, rest.after, keys_max)? else {
-        return Ok(None);
-    };
-    span.end = end;
-    keys.extend(reader.keys_with_intents(&span, keys_max)?);
-    keys.sort();
-    keys.dedup();
-    // Either list may have been cut off, but only behind so many keys.
-    if let Some(last) = keys.get(keys_max - 1) {
-        span.end = last.next();
-        keys.truncate(keys_max);
-    }
-    Ok(Some(KeyList { keys, end: span.end }))
 }
 
 fn step(
