@@ -6,19 +6,24 @@
 //! ```
 //! A wrong guess costs time, and changes no result: what is read ahead counts only when a statement uses it. Under READ
 //! COMMITTED the next calls share the snapshot of these reads (W8 in docs/internals/round-trips.md). Rows that they
-//! change by key are [locked ahead](locks).
+//! change by key are [locked ahead](locks). The [rounds of a loop](rounds) count as such calls.
 
 mod locks;
+mod rounds;
 
 use std::sync::Arc;
 
 use datum::Datum;
+use datum::volatility::Volatility;
 use exec_state::kv::{WatchedQueries, WatchedQuery};
+use exec_state::state::Tx;
 use sql::plan::{PlanKind, Query};
 use sql_eval::Expr;
 use txn::SnapshotRule;
 
+pub use self::rounds::RoundsAhead;
 use super::ahead::{self, FIRST_WINDOW, ROUNDS_MAX};
+use super::dml::arbiters::guessed::Upsert;
 use super::dry_run::Stage;
 use super::{BATCH_ROWS, Cx};
 
@@ -27,6 +32,8 @@ base::threshold! {
     GUESSES_MAX: usize = 3, Count "read_ahead.guesses", drawn 1..=3;
     /// Later queries in the routines of one row are not read ahead.
     QUERIES_MAX: usize = 8, Count "read_ahead.queries_of_row", drawn 1..=3;
+    /// If the locks or the snapshot for a window end after so many rows, the next row is watched at once.
+    PAYING_ROWS: usize = 8, Count "read_ahead.paying_rows", drawn 1..=3;
 }
 
 /// The state of one operator. Call [`CallsAhead::before_row`] before the calls for each row.
@@ -37,6 +44,27 @@ pub(crate) struct CallsAhead {
     due: usize,
     /// While a row is watched: the notes of an outer statement.
     outer: Option<Option<WatchedQueries>>,
+    /// The rows that were prepared last.
+    window: Option<Window>,
+    /// The end of the last window that has paid. The pauses between watched rows double from there.
+    paid_until: usize,
+    /// The most rows of the next window.
+    rows_max: Option<usize>,
+}
+
+/// Rows for which work was done ahead.
+#[derive(Clone, Copy)]
+struct Window {
+    first: usize,
+    /// They gain only as long as the transaction has its locks ahead, or else its shared snapshot.
+    has_locks: bool,
+    shares: bool,
+}
+
+impl Window {
+    fn stands(self, tx: &Tx) -> bool {
+        if self.has_locks { tx.txn.has_locks_ahead() } else { !self.shares || tx.txn.has_shared_snapshot() }
+    }
 }
 
 /// Whether these expressions call a routine whose reads may go to other nodes.
@@ -48,7 +76,7 @@ pub(crate) fn may_pay(exprs: &[Expr], cx: &Cx<'_>) -> bool {
         && exprs.iter().any(Expr::calls_routine)
 }
 
-/// A statement that writes has done all for a row.
+/// A statement has done all for a row.
 pub(crate) fn end_row(cx: &mut Cx<'_>) {
     if cx.state.calls.has_worked_ahead {
         cx.tx.end_row_of_calls();
@@ -58,7 +86,7 @@ pub(crate) fn end_row(cx: &mut Cx<'_>) {
 /// A query begins while a row is watched.
 pub(super) fn note(query: &Arc<Query>, cx: &mut Cx<'_>) {
     let has_scan = || query.nodes().iter().any(|plan| matches!(plan.kind, PlanKind::Scan(_)));
-    let locks = query.writes && has_scan();
+    let locks = query.writes && (has_scan() || Upsert::of(query).is_some());
     let is_far = || ahead::reads_plainly(cx) && query.plans().any(|plan| ahead::reads_far(plan, cx));
     if !locks && !is_far() {
         return;
@@ -81,11 +109,36 @@ pub(super) fn note(query: &Arc<Query>, cx: &mut Cx<'_>) {
 
 impl CallsAhead {
     /// So many rows are known to follow this one.
-    pub fn before_row(&mut self, later: usize, cx: &mut Cx<'_>) {
+    pub fn before_row(&mut self, later: usize, tx: &mut Tx) {
+        if let Some(window) = self.window.take_if(|window| self.rows >= self.due || !window.stands(tx)) {
+            self.end_window(self.rows - window.first);
+        }
         if self.rows >= self.due && later > 0 && self.outer.is_none() {
-            self.outer = Some(cx.tx.reads.watched.replace(WatchedQueries::default()));
+            self.outer = Some(tx.reads.watched.replace(WatchedQueries::default()));
         }
         self.rows += 1;
+    }
+
+    /// A window has served so many rows. It ends early after a wrong guess, a wait or a commit.
+    fn end_window(&mut self, served: usize) {
+        if self.rows >= self.due {
+            (self.paid_until, self.rows_max) = (self.rows, self.rows_max.map(|max| max.saturating_mul(2)));
+        } else if served >= PAYING_ROWS.get() {
+            (self.paid_until, self.rows_max) = (self.rows, Some(served));
+        }
+        self.pause();
+    }
+
+    /// Only some rows may have a query, and leaseholders become known by reads. So a later row is watched again.
+    fn pause(&mut self) {
+        self.due = 2 * self.rows - self.paid_until;
+    }
+
+    /// Returns the notes, if a row is watched.
+    fn end_watch(&mut self, tx: &mut Tx) -> Option<WatchedQueries> {
+        let outer = self.outer.take()?;
+        self.pause();
+        Some(std::mem::replace(&mut tx.reads.watched, outer).unwrap_or_default())
     }
 
     /// Whether to call [`CallsAhead::read_ahead`] after this row.
@@ -99,21 +152,46 @@ impl CallsAhead {
         watched.is_some_and(|it| may_lock(it, cx) || has_own_snapshots(it, cx) && it.locking.is_empty())
     }
 
+    fn window_rows(&self, cx: &Cx<'_>) -> usize {
+        let wanted = cx.state.rows_wanted.max(FIRST_WINDOW.get().max(4 * self.rows) as u64);
+        (wanted.min(BATCH_ROWS.get() as u64) as usize).min(self.rows_max.unwrap_or(usize::MAX))
+    }
+
+    /// [`CallsAhead::read_ahead`] for the calls in these expressions. Their computed arguments count as columns.
+    pub async fn read_ahead_of(
+        &mut self,
+        exprs: &[Expr],
+        row: &[Datum],
+        later: &[&[Datum]],
+        cx: &mut Cx<'_>,
+    ) {
+        let arguments = computed_arguments(exprs);
+        if arguments.is_empty() || cx.tx.reads.watched.as_ref().is_none_or(WatchedQueries::is_empty) {
+            return self.read_ahead(row, later, cx).await;
+        }
+        let all: Vec<Vec<Datum>> = {
+            let rows = std::iter::once(row).chain(later.iter().copied().take(self.window_rows(cx)));
+            let mut stage = Stage::new(cx.state);
+            let dry = stage.enter(cx);
+            rows.map(|row| [dry.values(&arguments, row).as_slice(), row].concat()).collect()
+        };
+        let all: Vec<&[Datum]> = all.iter().map(Vec::as_slice).collect();
+        self.read_ahead(all[0], &all[1..], cx).await;
+    }
+
     /// Reads for the rows that follow the watched one.
     pub async fn read_ahead(&mut self, row: &[Datum], later: &[&[Datum]], cx: &mut Cx<'_>) {
-        let Some(outer) = self.outer.take() else { return };
-        let watched = std::mem::replace(&mut cx.tx.reads.watched, outer).unwrap_or_default();
-        // Only some rows may have a query, and leaseholders become known by reads.
-        self.due = 2 * self.rows;
-        let wanted = cx.state.rows_wanted.max(FIRST_WINDOW.get().max(4 * self.rows) as u64);
-        let later = &later[..later.len().min(wanted.min(BATCH_ROWS.get() as u64) as usize)];
+        let Some(watched) = self.end_watch(cx.tx.tx()) else { return };
+        let later = &later[..later.len().min(self.window_rows(cx))];
         let shares = has_own_snapshots(&watched, cx);
         // Between two fetches the client may learn of later commits.
         if later.is_empty() || shares && cx.state.is_fetched_in_parts {
             return;
         }
         let caller = shares.then(|| cx.tx.txn.mark_statement());
-        if prepare(&watched, (row, later), shares, cx).await {
+        let (has_locks, has_answers) = prepare(&watched, (row, later), shares, cx).await;
+        if has_locks || has_answers {
+            self.window = Some(Window { first: self.rows, has_locks, shares });
             cx.tx.reads.has_guessed_keys = true;
             self.due = self.rows + later.len();
             cx.state.calls.has_worked_ahead = true;
@@ -126,13 +204,13 @@ impl CallsAhead {
     }
 }
 
-/// Locks and reads for the later rows. Returns whether they will gain from it.
+/// Locks and reads for the later rows. Returns whether it has got locks, and whether it has got answers.
 async fn prepare(
     watched: &WatchedQueries,
     rows: (&[Datum], &[&[Datum]]),
     shares: bool,
     cx: &mut Cx<'_>,
-) -> bool {
+) -> (bool, bool) {
     let mut has_locks = false;
     if may_lock(watched, cx)
         && let Some(wanted) = locks::guess(watched, rows, cx)
@@ -141,14 +219,36 @@ async fn prepare(
     }
     // A request for a lock would end the shared snapshot. That is taken after the locks, as their last holders require.
     if shares && (!has_locks && !watched.locking.is_empty() || cx.tx.txn.share_snapshot().is_err()) {
-        return has_locks;
+        return (has_locks, false);
+    }
+    if shares && has_locks && cx.tx.txn.want_duplicates() {
+        cx.tx.txn.read_ahead().await;
     }
     let runs: Vec<_> = watched.queries.iter().flat_map(|query| alike(query, rows.0, rows.1)).collect();
     let has_answers = !runs.is_empty() && read_for(runs, cx).await;
     if has_answers {
         base::sometimes!("the queries of a routine were read ahead for several rows");
     }
-    has_locks || has_answers
+    (has_locks, has_answers)
+}
+
+/// The arguments of routines that are neither columns nor the same for all rows, and can be evaluated without an effect.
+fn computed_arguments(exprs: &[Expr]) -> Vec<&Expr> {
+    let mut all: Vec<&Expr> = Vec::new();
+    for expr in exprs {
+        expr.walk(&mut |part| {
+            if sql_eval::routine::called(part).is_some() {
+                all.extend(part.children());
+            }
+        });
+    }
+    all.retain(|it| {
+        !matches!(it, Expr::Column(..))
+            && it.any(&|part| matches!(part, Expr::Column(..)))
+            && it.volatility() == Volatility::Immutable
+            && !it.calls_routine()
+    });
+    all
 }
 
 fn has_own_snapshots(watched: &WatchedQueries, cx: &Cx<'_>) -> bool {
@@ -156,11 +256,11 @@ fn has_own_snapshots(watched: &WatchedQueries, cx: &Cx<'_>) -> bool {
         && watched.queries.iter().chain(&watched.locking).any(|query| query.read_ts != cx.tx.read_ts())
 }
 
-/// Locks ahead end when rows go to the client. A query sends each one by itself if its calls may write.
+/// Locks ahead end when rows go to the client, so a query keeps its rows meanwhile. A cursor cannot.
 fn may_lock(watched: &WatchedQueries, cx: &Cx<'_>) -> bool {
-    let calls = &cx.state.calls;
-    let keeps_rows = calls.is_nested() || calls.query.as_ref().is_none_or(|query| query.writes);
-    !watched.locks.is_empty() && !watched.has_many_locks && keeps_rows && !cx.state.is_fetched_in_parts
+    let has_keys =
+        !watched.locks.is_empty() || watched.locking.iter().any(|it| Upsert::of(&it.query).is_some());
+    has_keys && !watched.has_many_locks && !cx.state.is_fetched_in_parts
 }
 
 /// A query with its parameters.

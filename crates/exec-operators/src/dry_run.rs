@@ -280,7 +280,7 @@ pub(super) struct Entered<'a> {
     usage: TableUsage,
 }
 
-impl Entered<'_> {
+impl<'a> Entered<'a> {
     /// [`Tasks::want`], with all the work that a dry run may do.
     pub async fn want(&mut self, tasks: Tasks<'_>, at: usize) -> bool {
         let has_wanted = tasks.want(at, &mut self.cx).await;
@@ -330,6 +330,17 @@ impl Entered<'_> {
             }
         }
         Some(all)
+    }
+
+    /// The values of expressions for a row. One that cannot be computed is NULL.
+    pub fn values(&self, exprs: &[&Expr], row: &[Datum]) -> Vec<Datum> {
+        exprs.iter().map(|expr| self.cx.guess(|cx| expr.eval(row, &cx.eval())).unwrap_or_default()).collect()
+    }
+
+    /// The context in which the expressions of such a query are evaluated.
+    pub fn context_of(&mut self, watched: &WatchedQuery) -> &mut Cx<'a> {
+        self.begin_query(watched, &watched.params);
+        &mut self.cx
     }
 
     fn begin_query(&mut self, watched: &WatchedQuery, params: &Arc<[Datum]>) {

@@ -94,7 +94,7 @@ async fn retain(
     let (mut result, has_calls) = (Ok(()), calls_ahead::may_pay(std::slice::from_ref(condition), cx));
     for (at, row) in batch.rows().enumerate() {
         if has_calls {
-            ahead.before_row(batch.len() - at - 1 + pending.len(), cx);
+            ahead.before_row(batch.len() - at - 1 + pending.len(), cx.tx.tx());
         }
         match eval_row(cx, |eval| condition.eval_bool(row, eval)).await {
             Ok(holds) => keep.push(holds),
@@ -105,7 +105,7 @@ async fn retain(
         }
         if ahead.is_watching() {
             let later: Vec<&[Datum]> = batch.rows().skip(at + 1).chain(pending.rows()).collect();
-            Box::pin(ahead.read_ahead(row, &later, cx)).await;
+            Box::pin(ahead.read_ahead_of(std::slice::from_ref(condition), row, &later, cx)).await;
         }
     }
     batch.retain(|row| keep.get(row) == Some(&true));

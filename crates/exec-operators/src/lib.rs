@@ -84,6 +84,7 @@ use sql_eval::join::ColumnFilter;
 use sql_eval::{EvalContext, Expr};
 
 pub use as_owner::AsOwner;
+pub use calls_ahead::RoundsAhead;
 pub use context::{Cx, StatementState, eval_rows};
 pub(crate) use context::{Profile, eval_row, node_id};
 pub use mass_change::SHORT_DRAIN;

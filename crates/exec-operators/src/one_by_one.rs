@@ -82,7 +82,7 @@ impl Operator for OneByOne<'_> {
                 self.pending = PendingRows::new(batch);
             }
             if cx.tx.may_batch_far_reads() {
-                self.calls_ahead.before_row(self.pending.len() - 1, cx);
+                self.calls_ahead.before_row(self.pending.len() - 1, cx.tx.tx());
             }
             Ok(self.pending.next_row())
         })

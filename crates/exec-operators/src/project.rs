@@ -48,11 +48,11 @@ impl<'p> Project<'p> {
     ) -> Result<()> {
         let mut bytes = 0;
         for at in rows.clone() {
-            self.calls_ahead.before_row(input.len() - at - 1, cx);
+            self.calls_ahead.before_row(input.len() - at - 1, cx.tx.tx());
             project(input, rows.start..at + 1, self.exprs, out, cx).await?;
             if self.calls_ahead.is_watching() {
                 let later: Vec<&[Datum]> = input.rows().skip(at + 1).collect();
-                self.calls_ahead.read_ahead(input.row(at), &later, cx).await;
+                self.calls_ahead.read_ahead_of(self.exprs, input.row(at), &later, cx).await;
             }
             bytes += out.row(at - rows.start).iter().map(Datum::memory_size).sum::<usize>();
             if bytes >= BATCH_BYTES.get() {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datum::{Batch, Result};
 use sql::plan::Query;
 
-use super::{BoxOperator, Cx, RowProgram, ahead, build, calls_ahead};
+use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, RowProgram, ahead, batch_bytes, build, calls_ahead};
 
 /// A running query.
 pub struct Running {
@@ -60,14 +60,32 @@ impl Running {
             if may_write { cx.tx.begin_checks(|| session.shared.routines.call_stack.depth()) } else { None };
         // A caller that takes all rows counts down from the greatest number.
         cx.state.is_fetched_in_parts = cx.state.rows_wanted < u64::MAX / 2;
-        let out = self.advance(cx).await;
+        let mut out = self.advance(cx).await;
         if let Some(scope) = scope {
+            if !self.query.writes
+                && keeps_rows(cx)
+                && let Ok(Some(rows)) = &mut out
+                && let Err(error) = Box::pin(self.add_rows(rows, cx)).await
+            {
+                out = Err(error);
+            }
             let failure = out.as_ref().err().cloned();
             cx.tx.end_checks(scope, failure).await?;
         }
         // The caller may stop before the last row. After an error they are rolled back with the statement.
         cx.keep_notifications();
         out
+    }
+
+    /// Calls that may write give one row at a time. Those of a batch share one scope of checks.
+    async fn add_rows(&mut self, rows: &mut Batch, cx: &mut Cx<'_>) -> Result<()> {
+        let mut bytes = batch_bytes(rows);
+        while keeps_rows(cx) && rows.len() < BATCH_ROWS.get() && bytes < BATCH_BYTES.get() as u64 {
+            let Some(next) = self.advance(cx).await? else { break };
+            bytes += batch_bytes(&next);
+            rows.append(next);
+        }
+        Ok(())
     }
 
     async fn advance(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
@@ -89,6 +107,9 @@ impl Running {
             self.build(cx).await?;
         }
         let Some(root) = &mut self.root else { return Ok(None) };
+        if !self.query.writes {
+            calls_ahead::end_row(cx);
+        }
         let out = root.next(cx).await?;
         if out.is_none() {
             self.root = None;
@@ -147,4 +168,9 @@ impl Running {
         self.root = Some(unsafe { std::mem::transmute::<BoxOperator<'_>, BoxOperator<'static>>(root) });
         Ok(())
     }
+}
+
+/// Whether the rows so far wait for further ones: a row that leaves would end the locks ahead, and make the checks (W4, W9).
+fn keeps_rows(cx: &Cx<'_>) -> bool {
+    !cx.state.is_fetched_in_parts && (cx.tx.txn.has_locks_ahead() || cx.tx.has_postponed())
 }

@@ -152,7 +152,7 @@ impl Transaction {
         is_wanted
     }
 
-    /// The stored value of a key, if it is in memory. It does not count as read, and may only decide what is wanted.
+    /// The stored value of a key, if it is in memory. It does not count as read.
     pub fn peek_row(&mut self, key: &Key) -> Option<Option<Bytes>> {
         self.known()?.use_row(key, true)
     }

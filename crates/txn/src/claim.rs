@@ -65,6 +65,11 @@ impl Claims {
         self.parents.clear();
     }
 
+    /// The INSERT that follows need not ask for these keys.
+    pub fn keep_last(&mut self, absent: Vec<Key>, read_ts: Timestamp) {
+        self.last = (absent, read_ts);
+    }
+
     /// Whether a claim has found this key absent, and has recorded that.
     pub fn has_absent(&self, key: &Key) -> bool {
         self.last.0.contains(key) || self.ahead.get(key).is_some_and(|claimed| claimed.value.is_none())
@@ -147,7 +152,8 @@ impl Transaction {
             self.add_claimed(keys, &absent);
         }
         if keys.len() <= KEPT_MAX.get() && absent.len() == keys.len() {
-            self.locks.claims.last = (asked, self.read_ts().unwrap_or_default());
+            let read_ts = self.read_ts().unwrap_or_default();
+            self.locks.claims.keep_last(asked, read_ts);
         }
         Ok(values)
     }

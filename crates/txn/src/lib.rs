@@ -82,7 +82,7 @@ pub use key_checks::{CheckKind, KeyCheck};
 pub use leased::LeasedKey;
 pub use loader::{LOAD_DEADLINE, LoadError, LoadGuard, LoadOptions, LoadSplits, Loader};
 pub use lock_numbers::WaitRefusal;
-pub use locks_ahead::may_lock_ahead;
+pub use locks_ahead::{WantedLocks, WantedRows, may_lock_ahead};
 pub use proto::error::Class;
 pub use proto::{ExistingKeys, ExportedVersion};
 pub use push::{Liveness, Peers};

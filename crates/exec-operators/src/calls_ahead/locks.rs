@@ -6,9 +6,11 @@ use base::Key;
 use datum::Datum;
 use exec_state::kv::WatchedQueries;
 use proto::LockOptions;
+use txn::WantedLocks;
 
 use super::alike;
 use crate::Cx;
+use crate::dml::arbiters::guessed::Upsert;
 use crate::dry_run::Stage;
 
 /// The keys for each kind of lock. `None` unless the parameters of the watched statements explain all their locks: any
@@ -17,11 +19,18 @@ pub(super) fn guess(
     watched: &WatchedQueries,
     (row, later): (&[Datum], &[&[Datum]]),
     cx: &mut Cx<'_>,
-) -> Option<Vec<(LockOptions, Vec<Key>)>> {
+) -> Option<Vec<WantedLocks>> {
     let mut stage = Stage::new(cx.state);
     let mut dry = stage.enter(cx);
     let (mut groups, mut unexplained) = (Vec::<(LockOptions, BTreeSet<Key>)>::new(), watched.locks.clone());
+    let mut wanted = Vec::new();
     for query in &watched.locking {
+        let runs = alike(query, row, later);
+        if let Some(upsert) = Upsert::of(&query.query) {
+            let runs = runs.into_iter().map(|(_, params)| params);
+            wanted.push(upsert.wanted(runs, KEYS_MAX.get(), dry.context_of(query))?);
+            continue;
+        }
         let own = dry.named_keys(query, &query.params)?;
         let is_own = |(key, _): &(Key, LockOptions)| own.contains(key);
         // Two statements may lock one row in two ways, such as FOR UPDATE and then UPDATE.
@@ -32,7 +41,6 @@ pub(super) fn guess(
             return None;
         }
         unexplained.retain(|it| !is_own(it));
-        let runs = alike(query, row, later);
         let keys = runs.iter().filter_map(|(_, params)| dry.named_keys(query, params)).flatten();
         let keys: Vec<Key> = keys.take(KEYS_MAX.get()).collect();
         for lock in locks {
@@ -43,10 +51,10 @@ pub(super) fn guess(
         }
     }
     drop(dry);
-    let is_far = groups.iter().flat_map(|(_, keys)| keys).any(|key| cx.tx.txn.is_led_elsewhere(key));
     let groups = groups.into_iter().filter(|(_, keys)| !keys.is_empty());
-    (is_far && unexplained.is_empty())
-        .then(|| groups.map(|(lock, keys)| (lock, Vec::from_iter(keys))).collect())
+    wanted.extend(groups.map(|(lock, keys)| WantedLocks::of_rows(lock, Vec::from_iter(keys))));
+    let is_far = wanted.iter().flat_map(|it| &it.keys).any(|key| cx.tx.txn.is_led_elsewhere(key));
+    (is_far && unexplained.is_empty()).then_some(wanted)
 }
 
 base::threshold! {

@@ -1,6 +1,8 @@
 //! [`Arbiters`]: the keys that ON CONFLICT checks for a batch of rows. If another node has them, they are claimed ahead,
 //! many in one request. Each row is still handled alone, and finds its answer in the transaction.
 
+pub(crate) mod guessed;
+
 use std::sync::Arc;
 
 use base::Key;
@@ -8,7 +10,7 @@ use bytes::Bytes;
 use catalog::{IndexId, TableLayout};
 use datum::{Datum, Result};
 use exec_state::kv::TrySize;
-use proto::LockPurpose;
+use proto::{LockOptions, LockPurpose};
 use sql::plan::{OnConflict, RowLock};
 
 use super::insert::arbiter_keys;
@@ -80,16 +82,23 @@ impl Arbiters {
     async fn claim(&self, first: usize, count: usize, cx: &mut Cx<'_>) -> Result<bool> {
         let all: Vec<&ArbiterKey> = self.rows[first..first + count].iter().flatten().collect();
         let keys: Vec<Key> = all.iter().map(|it| it.key.clone()).collect();
-        let locks_only_rows = cx.tx.txn.rules().checks_latest && all.iter().any(|it| it.index.is_some());
-        let purpose =
-            if self.updates && !locks_only_rows { LockPurpose::ClaimOrLock } else { LockPurpose::Claim };
-        let lock = claims::options(self.lock, cx).with_purpose(purpose);
+        let lock = claim_options(self.lock, self.updates, all.iter().any(|it| it.index.is_some()), cx);
         let row_of = |at: usize, value: &Bytes| {
             let (layout, index) = all[at].index.as_ref()?;
             claims::row_of_entry(layout, *index, &keys[at], value).ok()
         };
         cx.tx.claim_ahead(&keys, lock, &row_of, self.updates).await
     }
+}
+
+/// The lock for the keys of ON CONFLICT. Below SERIALIZABLE, DO UPDATE locks only the row of an index entry.
+pub(super) fn claim_options(lock: RowLock, updates: bool, has_entries: bool, cx: &Cx<'_>) -> LockOptions {
+    let locks_keys = updates && !(has_entries && cx.tx.txn.rules().checks_latest);
+    claims::options(lock, cx).with_purpose(if locks_keys {
+        LockPurpose::ClaimOrLock
+    } else {
+        LockPurpose::Claim
+    })
 }
 
 fn keys_of(

@@ -81,7 +81,7 @@ impl Operator for ByRow<'_> {
                         arbiters.before_row(position, cx).await?;
                     }
                     if is_many {
-                        running.calls_ahead.before_row(batch.len() - position - 1, cx);
+                        running.calls_ahead.before_row(batch.len() - position - 1, cx.tx.tx());
                     }
                     let written = running.write(self.write, input, cx).await?;
                     if running.calls_ahead.is_watching() {

@@ -12,7 +12,7 @@ use sql::plan::{OnConflict, Plan, RowLock};
 use sql_eval::Expr;
 use txn::{OwnWrites, Read};
 
-use super::arbiters::Arbiters;
+use super::arbiters::{Arbiters, claim_options};
 use super::first_error::FirstError;
 use super::key_set::KeySet;
 use super::{RowWriter, claims, key_locks, postponed, regional_keys, regional_targets};
@@ -247,7 +247,7 @@ pub(super) async fn conflicting_row(
     find_conflict(writer, row, conflict, lock, writer.is_regional(), LOOKS_MAX, cx).await
 }
 
-fn arbiter_of(conflict: &OnConflict) -> Option<IndexId> {
+pub(super) fn arbiter_of(conflict: &OnConflict) -> Option<IndexId> {
     match conflict {
         OnConflict::Nothing(index) => *index,
         OnConflict::Update { index, .. } => Some(*index),
@@ -298,9 +298,20 @@ async fn find_conflict(
     };
     let locks_only_row =
         cx.tx.txn.rules().checks_latest && purpose == LockPurpose::ClaimOrLock && !indexes.contains(&None);
-    let found = match locks_only_row {
-        true => super::boxed(claims::find_entries(&keys, cx)).await?,
-        false => claims::find(&writer.layout, &keys, &indexes, (purpose, lock), cx).await?,
+    let mut is_guessed = false;
+    let found = 'found: {
+        if cx.tx.may_use_locks_ahead() && !super::unique::is_needed(table) {
+            let updates = purpose == LockPurpose::ClaimOrLock;
+            let options = claim_options(lock, updates, indexes.iter().any(Option::is_some), cx);
+            if let Some(found) = cx.tx.claimed_by_guess(&keys, options)? {
+                is_guessed = true;
+                break 'found found;
+            }
+        }
+        match locks_only_row {
+            true => super::boxed(claims::find_entries(&keys, cx)).await?,
+            false => claims::find(&writer.layout, &keys, &indexes, (purpose, lock), cx).await?,
+        }
     };
     for ((_, at), value) in candidates.iter().zip(&found) {
         let index = &table.indexes[at.map_or(0, |at| writer.layout.secondary[at].position)];
@@ -311,13 +322,16 @@ async fn find_conflict(
         );
     }
     let Some(hit) = found.iter().position(Option::is_some) else { return Ok(None) };
-    if locks_only_row || purpose == LockPurpose::Claim {
+    if !is_guessed && (locks_only_row || purpose == LockPurpose::Claim) {
         // No write depends on these keys.
         cx.tx.txn.forget_guards(mark);
     }
     let value = found[hit].as_ref().ok_or_else(|| corrupt("a row that was found does not exist"))?;
     if let OnConflict::Nothing(_) = conflict {
-        claims::require_visible(&writer.layout, indexes[hit], &keys[hit], value, cx).await?;
+        // At a kept snapshot a try is refused if one of its rows has changed.
+        if !is_guessed {
+            claims::require_visible(&writer.layout, indexes[hit], &keys[hit], value, cx).await?;
+        }
         return Ok(Some(Vec::new()));
     }
     let mut old: Vec<Datum> = Vec::with_capacity(table.columns.len() * 2);
@@ -327,11 +341,12 @@ async fn find_conflict(
             let key = claims::row_of_entry(&writer.layout, at, &keys[hit], value)?;
             let options = lock_options(lock, sql::plan::LockWaitPolicy::Block, cx);
             let row_key = std::slice::from_ref(&key);
-            let mut values = match cx.tx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) {
-                true => {
+            let mut values = match cx.tx.claimed_by_guess(row_key, options.with_purpose(purpose))? {
+                Some(values) => values,
+                None if cx.tx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) => {
                     super::boxed(claims::find(&writer.layout, row_key, &[None], (purpose, lock), cx)).await?
                 }
-                false => cx.tx.get(row_key, Read::LockingCheck(options)).await?,
+                None => cx.tx.get(row_key, Read::LockingCheck(options)).await?,
             };
             let value = values.pop().flatten();
             if let Some(value) = &value {

@@ -10,7 +10,7 @@
 //! If another node has the keys, their checks are [`postponed`], and go out together.
 //! A table with triggers is written row by row: [`by_row`] passes each row to a [`target::Target`], which fires them.
 
-mod arbiters;
+pub(crate) mod arbiters;
 pub(crate) mod backlog;
 pub(crate) mod by_row;
 mod cascade_order;

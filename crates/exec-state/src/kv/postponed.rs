@@ -12,7 +12,7 @@ use bytes::Bytes;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use proto::{BoxFuture, LockOptions, LockPurpose, LockStrength, LockWait};
-use txn::{CheckKind, KeyCheck, Savepoint};
+use txn::{CheckKind, KeyCheck, Savepoint, SnapshotRule};
 
 use super::after_wait;
 use crate::error::is_retryable;
@@ -361,7 +361,7 @@ impl Tx {
     /// Whether a check waits that must be made before a statement of a routine reads tables (W4).
     pub fn checks_before_reading(&self) -> bool {
         let is_exempt = || self.postponed.are_of_earlier_rows && self.txn.has_shared_snapshot();
-        self.has_postponed() && !self.txn.rules().moves_snapshot() && !is_exempt()
+        self.has_postponed() && self.txn.rules().snapshot == SnapshotRule::PerStatement && !is_exempt()
     }
 
     /// Whether a check waits.

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use datum::Result;
 use parking_lot::Mutex;
 use proto::{BoxFuture, LockOptions, LockWait, Request, UnlockRequest};
-use txn::{ClaimMark, GuardMark, Savepoint};
+use txn::{ClaimMark, GuardMark, Savepoint, WantedLocks};
 
 use super::after_wait;
 use crate::state::Tx;
@@ -113,8 +113,8 @@ impl Tx {
     }
 
     /// See [`txn::Transaction::lock_ahead`]. The locks that no statement uses end with the scope of checks (W9).
-    pub async fn lock_ahead(&mut self, wanted: Vec<(LockOptions, Vec<Key>)>) -> bool {
-        if !self.postponed.is_open() || !self.txn.can_gather_checks() {
+    pub async fn lock_ahead(&mut self, wanted: Vec<WantedLocks>) -> bool {
+        if !self.postponed.is_open() || self.postponed.locks_rows() || !self.txn.can_gather_checks() {
             return false;
         }
         self.keep_locks();
@@ -131,11 +131,29 @@ impl Tx {
         if let Some(watched) = &mut self.reads.watched {
             watched.note_locks(keys, lock);
         }
-        // A program may rely on the order of its locks: first the parent, then the row that the trigger changes.
-        if !self.txn.has_locks_ahead() || self.postponed.locks_rows() {
+        if !self.may_use_locks_ahead() {
             return Ok(None);
         }
         Ok(self.txn.use_locks_ahead(keys, lock)?)
+    }
+
+    /// Before the claim of an upsert: its answer, if the keys were guessed.
+    #[inline]
+    pub fn claimed_by_guess(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+    ) -> Result<Option<Vec<Option<Bytes>>>> {
+        if !self.may_use_locks_ahead() {
+            return Ok(None);
+        }
+        Ok(self.txn.use_claims_ahead(keys, lock)?)
+    }
+
+    /// A program may rely on the order of its locks: first the parent, then the row that the trigger changes.
+    #[inline]
+    pub fn may_use_locks_ahead(&self) -> bool {
+        self.txn.has_locks_ahead() && !self.postponed.locks_rows()
     }
 
     /// See [`txn::Transaction::announce`].

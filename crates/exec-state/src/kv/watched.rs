@@ -13,7 +13,7 @@ use crate::state::StatementSession;
 #[derive(Default)]
 pub struct WatchedQueries {
     pub queries: Vec<WatchedQuery>,
-    /// Its statements that may lock the rows that they find.
+    /// Its statements that may lock the rows that they find, and its upserts.
     pub locking: Vec<WatchedQuery>,
     /// The rows that it has locked by their keys.
     pub locks: Vec<(Key, LockOptions)>,
@@ -22,6 +22,11 @@ pub struct WatchedQueries {
 }
 
 impl WatchedQueries {
+    /// Whether there is nothing to do for the next rows.
+    pub fn is_empty(&self) -> bool {
+        self.queries.is_empty() && self.locking.is_empty()
+    }
+
     pub(super) fn note_locks(&mut self, keys: &[Key], lock: LockOptions) {
         self.has_many_locks |= self.locks.len() + keys.len() > LOCKS_MAX.get();
         if !self.has_many_locks {

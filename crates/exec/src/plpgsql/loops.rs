@@ -1,8 +1,12 @@
 //! LOOP, WHILE, FOR and FOREACH. Each round checks for cancellation.
+//!
+//! FOR and FOREACH know the values of their later rounds, so [`RoundsAhead`] can read and lock for these.
 
 use datum::error::sqlstate;
 use datum::value::Array;
 use datum::{Datum, Error, Result, Type};
+use exec_operators::RoundsAhead;
+use proto::BoxFuture;
 use sql::plpgsql::{Iteration, Loop, Sql, Targets, VariableId};
 use sql::statement::FetchDirection;
 
@@ -14,8 +18,24 @@ use super::{Interpreter, Value};
 /// How many rows a loop over a query reads at a time.
 const FETCH_ROWS: i64 = 50;
 
+/// A loop that is under way.
+struct Rounds<'l> {
+    repeated: &'l Loop,
+    ahead: Option<Box<RoundsAhead>>,
+}
+
 impl Interpreter<'_, '_> {
     pub(super) async fn run_loop(&mut self, repeated: &Loop) -> Result<Flow> {
+        let mut rounds = Rounds { repeated, ahead: None };
+        let flow = self.iterate(&mut rounds).await;
+        if let Some(ahead) = &mut rounds.ahead {
+            self.frame.end_rounds(ahead, flow.is_err()).await;
+        }
+        flow
+    }
+
+    async fn iterate(&mut self, rounds: &mut Rounds<'_>) -> Result<Flow> {
+        let repeated = rounds.repeated;
         match &repeated.over {
             Iteration::Forever => self.repeat_while(repeated, None).await,
             Iteration::While(condition) => self.repeat_while(repeated, Some(condition)).await,
@@ -30,26 +50,26 @@ impl Interpreter<'_, '_> {
                     let message = "BY value of FOR loop must be greater than zero";
                     return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
                 }
-                self.count(repeated, *variable, from, to, if *reverse { -step } else { step }).await
+                self.count(rounds, *variable, from, to, if *reverse { -step } else { step }).await
             }
             Iteration::Rows { targets, query } => {
                 let ready = self.query(query).await?;
                 let name = self.frame.new_cursor_name()?;
                 self.open_cursor(&name, &ready, Some(false)).await?;
-                self.over_cursor(repeated, targets, &name, FETCH_ROWS).await
+                self.over_cursor(rounds, targets, &name, FETCH_ROWS).await
             }
             Iteration::Cursor { record, cursor, args } => {
                 let before = self.variables[*cursor].clone();
                 let name = self.open_bound(*cursor, args).await?;
                 // The body can use the cursor too, so it must stand on the current row.
-                let flow = self.over_cursor(repeated, &Targets::Record(*record), &name, 1).await?;
+                let flow = self.over_cursor(rounds, &Targets::Record(*record), &name, 1).await?;
                 if before.datum.is_null() {
                     self.variables[*cursor] = before;
                 }
                 Ok(flow)
             }
             Iteration::Array { targets, slice, array } => {
-                self.over_array(repeated, targets, *slice, array).await
+                self.over_array(rounds, targets, *slice, array).await
             }
         }
     }
@@ -63,6 +83,22 @@ impl Interpreter<'_, '_> {
             Flow::Exit(label) if label == repeated.label => Some(Flow::Next),
             outer => Some(outer),
         })
+    }
+
+    /// Before a round: whether to call [`Interpreter::prepare_rounds`] after it, unless it leaves the loop.
+    fn is_watched(&mut self, rounds: &mut Rounds<'_>, has_later: bool) -> bool {
+        rounds.ahead.as_mut().is_some_and(|ahead| self.frame.before_round(ahead, has_later))
+    }
+
+    async fn prepare_rounds(
+        &mut self,
+        rounds: &mut Rounds<'_>,
+        row: &[Datum],
+        later: &mut (dyn Iterator<Item = Vec<Datum>> + Send),
+    ) -> Result<()> {
+        let Some(ahead) = &mut rounds.ahead else { return Ok(()) };
+        let preparing: BoxFuture<'_, Result<()>> = Box::pin(self.frame.prepare_rounds(ahead, row, later));
+        preparing.await
     }
 
     async fn repeat_while(&mut self, repeated: &Loop, condition: Option<&Sql>) -> Result<Flow> {
@@ -90,7 +126,7 @@ impl Interpreter<'_, '_> {
 
     async fn count(
         &mut self,
-        repeated: &Loop,
+        rounds: &mut Rounds<'_>,
         variable: VariableId,
         from: i32,
         to: i32,
@@ -98,10 +134,15 @@ impl Interpreter<'_, '_> {
     ) -> Result<Flow> {
         let is_within = |value: &i32| if step < 0 { *value >= to } else { *value <= to };
         let (mut next, mut left) = (Some(from), None);
+        rounds.ahead = self.frame.begin_rounds();
         while let Some(value) = next.filter(|value| left.is_none() && is_within(value)) {
             self.variables[variable].datum = Datum::Int4(value);
-            left = self.round(repeated).await?;
             next = value.checked_add(step);
+            let is_watched = self.is_watched(rounds, next.as_ref().is_some_and(is_within));
+            left = self.round(rounds.repeated).await?;
+            if is_watched && left.is_none() {
+                self.prepare_rounds(rounds, &[Datum::Int4(value)], &mut *integers(next, to, step)).await?;
+            }
         }
         self.set_found(is_within(&from));
         Ok(left.unwrap_or(Flow::Next))
@@ -117,13 +158,13 @@ impl Interpreter<'_, '_> {
     /// Runs the body for each row of a cursor, and closes the cursor.
     async fn over_cursor(
         &mut self,
-        repeated: &Loop,
+        rounds: &mut Rounds<'_>,
         targets: &Targets,
         name: &str,
         rows: i64,
     ) -> Result<Flow> {
         self.loop_cursors.push(name.to_owned());
-        let flow = self.over_rows(repeated, targets, name, rows).await;
+        let flow = self.over_rows(rounds, targets, name, rows).await;
         self.loop_cursors.pop();
         if self.frame.has_cursor(name) {
             self.frame.close_cursor(name)?;
@@ -131,8 +172,15 @@ impl Interpreter<'_, '_> {
         flow
     }
 
-    async fn over_rows(&mut self, repeated: &Loop, targets: &Targets, name: &str, rows: i64) -> Result<Flow> {
+    async fn over_rows(
+        &mut self,
+        rounds: &mut Rounds<'_>,
+        targets: &Targets,
+        name: &str,
+        rows: i64,
+    ) -> Result<Flow> {
         let (mut found, mut left, mut is_last) = (false, None, false);
+        rounds.ahead = self.frame.begin_rounds();
         while left.is_none() && !is_last {
             let outcome = self.fetch_rows(name, FetchDirection::Forward(Some(rows)), false).await?;
             let columns = Columns::of(outcome.columns.as_deref().map_or(&[], Vec::as_slice));
@@ -140,12 +188,17 @@ impl Interpreter<'_, '_> {
                 self.assign_row(targets, &columns, None).await?;
             }
             is_last = outcome.count < rows.unsigned_abs();
-            for row in outcome.rows {
+            let mut fetched = outcome.rows.into_iter();
+            while let Some(row) = fetched.next() {
                 found = true;
+                let watched = self.is_watched(rounds, !fetched.as_slice().is_empty()).then(|| row.clone());
                 self.assign_row(targets, &columns, Some(row)).await?;
-                left = self.round(repeated).await?;
+                left = self.round(rounds.repeated).await?;
                 if left.is_some() {
                     break;
+                }
+                if let Some(row) = watched {
+                    self.prepare_rounds(rounds, &row, &mut fetched.clone()).await?;
                 }
             }
         }
@@ -156,7 +209,7 @@ impl Interpreter<'_, '_> {
     /// FOREACH: over the elements, or over the parts of the array that have `slice` dimensions.
     async fn over_array(
         &mut self,
-        repeated: &Loop,
+        rounds: &mut Rounds<'_>,
         targets: &Targets,
         slice: usize,
         sql: &Sql,
@@ -193,8 +246,10 @@ impl Interpreter<'_, '_> {
         }
         let inner = &dimensions[dimensions.len() - slice..];
         let mut left = None;
-        for items in array.items.chunks(inner.iter().map(|dimension| dimension.len).product::<usize>().max(1))
-        {
+        let mut parts =
+            array.items.chunks(inner.iter().map(|dimension| dimension.len).product::<usize>().max(1));
+        rounds.ahead = if slice == 0 { self.frame.begin_rounds() } else { None };
+        while let Some(items) = parts.next() {
             let part = match items {
                 [item] if slice == 0 => Value { datum: item.clone(), ty: element },
                 _ => Value {
@@ -202,10 +257,14 @@ impl Interpreter<'_, '_> {
                     ty: value.ty,
                 },
             };
+            let is_watched = self.is_watched(rounds, parts.len() > 0);
             self.assign_element(targets, part).await?;
-            left = self.round(repeated).await?;
+            left = self.round(rounds.repeated).await?;
             if left.is_some() {
                 break;
+            }
+            if is_watched {
+                self.prepare_rounds(rounds, &fields(items), &mut *elements(parts.clone())).await?;
             }
         }
         self.set_found(!array.items.is_empty());
@@ -241,5 +300,26 @@ impl Interpreter<'_, '_> {
                 "cannot assign non-composite value to a row variable",
             )),
         }
+    }
+}
+
+/// The rows of later rounds.
+type LaterRows<'a> = Box<dyn Iterator<Item = Vec<Datum>> + Send + 'a>;
+
+fn integers(first: Option<i32>, to: i32, step: i32) -> LaterRows<'static> {
+    let all = std::iter::successors(first, move |value| value.checked_add(step));
+    let within = all.take_while(move |value| if step < 0 { *value >= to } else { *value <= to });
+    Box::new(within.map(|value| vec![Datum::Int4(value)]))
+}
+
+fn elements(parts: std::slice::Chunks<'_, Datum>) -> LaterRows<'_> {
+    Box::new(parts.map(fields))
+}
+
+/// An element of an array as the row of its round.
+fn fields(items: &[Datum]) -> Vec<Datum> {
+    match items {
+        [Datum::Record(row)] => row.fields.clone(),
+        _ => items.to_vec(),
     }
 }

@@ -4,6 +4,8 @@
 //! statement has made so far. All statements of other routines see what the calling statement sees, and cannot write.
 //! The calling statement never sees the writes of a routine.
 
+mod rounds;
+
 use std::any::Any;
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
-//! Statements whose rows work together through a far node, at all levels: triggers that read and update, cascades, and
-//! exclusion constraints (W7 to W9). Each till has the total of its sales, and no two stays overlap.
+//! Statements whose rows work together through a far node, at all levels: triggers and loops that read, update and upsert,
+//! cascades, and exclusion constraints (W7 to W10). Each till has the total of its sales, each visit is counted twice, and
+//! no two stays overlap.
 
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
@@ -14,6 +15,8 @@ const NIGHTS: u64 = 60;
 const AUDIT: &str = "SELECT 'till', id, total FROM tills \
     WHERE total <> (SELECT coalesce(sum(amount), 0) FROM till_sales WHERE till = tills.id AND is_paid) \
     UNION ALL SELECT 'sale', till, amount FROM till_sales WHERE basket NOT IN (SELECT id FROM till_baskets) \
+    UNION ALL SELECT 'visit', day, coalesce(visits, 0) FROM till_days FULL JOIN till_weekdays USING (day) \
+    WHERE visits IS DISTINCT FROM guests \
     UNION ALL SELECT 'stay', lower(a.nights), lower(b.nights) FROM till_stays a JOIN till_stays b \
     ON a.id < b.id AND a.nights && b.nights";
 const COUNT_SALE: &str =
@@ -50,6 +53,19 @@ fn book(rng: &Rng) -> String {
     format!("INSERT INTO till_stays VALUES {}", [first, first + 5, first + 10].map(stay).join(", "))
 }
 
+/// A loop that counts by a primary key and by a unique one. It may exit early, so that keys are claimed in vain.
+fn visit(rng: &Rng) -> String {
+    let first = rng.below(NIGHTS);
+    format!(
+        "DO $$ BEGIN FOR i IN {first}..{} LOOP \
+         INSERT INTO till_days VALUES (i, 1) ON CONFLICT (day) DO UPDATE SET visits = till_days.visits + 1; \
+         INSERT INTO till_weekdays VALUES (-i, i, 1) ON CONFLICT (day) DO UPDATE SET guests = till_weekdays.guests + 1; \
+         EXIT WHEN i = {}; END LOOP; END $$",
+        first + 4,
+        first + 2 + rng.below(4)
+    )
+}
+
 async fn change(session: &Session) -> Result<(), Failure> {
     let rng = &session.rng;
     let sql = match rng.below(12) {
@@ -60,6 +76,8 @@ async fn change(session: &Session) -> Result<(), Failure> {
     };
     // The stay is taken, or its rival has committed meanwhile.
     let sql = format!("DO $$ BEGIN {sql}; EXCEPTION WHEN exclusion_violation THEN NULL; END $$");
+    // No key is claimed ahead within a block with handlers.
+    let sql = if rng.below(6) == 0 { visit(rng) } else { sql };
     let level =
         ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED", "READ COMMITTED"][rng.below(4) as usize];
     let work = async || {
@@ -88,6 +106,8 @@ impl Workload for Routines {
              till int, amount int, is_paid bool, PRIMARY KEY (basket, till))",
             "CREATE TABLE IF NOT EXISTS till_stays \
              (id bigint PRIMARY KEY, nights int4range, EXCLUDE USING gist (nights WITH &&))",
+            "CREATE TABLE IF NOT EXISTS till_days (day int PRIMARY KEY, visits int)",
+            "CREATE TABLE IF NOT EXISTS till_weekdays (id int PRIMARY KEY, day int UNIQUE, guests int)",
             COUNT_SALE,
             "CREATE OR REPLACE TRIGGER count_sale AFTER INSERT OR DELETE ON till_sales \
              FOR EACH ROW EXECUTE FUNCTION count_sale()",

@@ -12,7 +12,7 @@ use proto::{
 };
 use range::{LocalKv, ManualClock};
 use txn::planted::{Bug, plant};
-use txn::{Coordinator, Error, ScanOptions, Settings, Transaction, TxnOptions};
+use txn::{Coordinator, Error, ScanOptions, Settings, Transaction, TxnOptions, WantedLocks};
 
 use crate::support::{coordinator, key};
 
@@ -172,7 +172,7 @@ async fn a_row_that_was_locked_ahead_is_guarded_from_the_try() {
         let (world, _planted) = (World::new(Duration::ZERO).await, bug.map(plant));
         let mut txn = world.begin();
         txn.set_isolation(txn::Isolation::ReadCommitted);
-        assert!(txn.lock_ahead(vec![(for_update(), vec![key("a"), key("b")])]).await);
+        assert!(txn.lock_ahead(vec![WantedLocks::of_rows(for_update(), vec![key("a"), key("b")])]).await);
         let lost = proto::UnlockRequest { txn: txn.id(), keys: vec![key("a")], committed: None };
         world.far.0.send(Request::Unlock(lost)).await.unwrap();
         world.write(&["a"], "new").await;
@@ -192,7 +192,7 @@ async fn locks_ahead_keep_the_used_rows_unless_they_were_lost() {
         let world = World::new(Duration::ZERO).await;
         let mut txn = world.begin();
         txn.set_isolation(txn::Isolation::ReadCommitted);
-        assert!(txn.lock_ahead(vec![(for_update(), vec![key("a"), key("b")])]).await);
+        assert!(txn.lock_ahead(vec![WantedLocks::of_rows(for_update(), vec![key("a"), key("b")])]).await);
         assert!(txn.use_locks_ahead(&[key("a")], for_update()).unwrap().is_some());
         if is_lost {
             let lost = proto::UnlockRequest { txn: txn.id(), keys: vec![key("a")], committed: None };
@@ -201,7 +201,7 @@ async fn locks_ahead_keep_the_used_rows_unless_they_were_lost() {
         txn.end_locks_ahead().await;
         for (name, is_free) in [("a", false), ("b", true)] {
             assert_eq!(
-                world.begin().lock_ahead(vec![(for_update(), vec![key(name)])]).await,
+                world.begin().lock_ahead(vec![WantedLocks::of_rows(for_update(), vec![key(name)])]).await,
                 is_free,
                 "{name}"
             );

@@ -26,7 +26,7 @@ impl RowsAhead {
         cx: &mut Cx<'_>,
     ) -> Result<()> {
         if !self.is_within_row {
-            self.calls.before_row(cx.state.triggers.queue.events.len(), cx);
+            self.calls.before_row(cx.state.triggers.queue.events.len(), cx.tx.tx());
         }
         fire_row(event, tables, cx).await?;
         // The checks of its foreign keys may lie between two triggers.

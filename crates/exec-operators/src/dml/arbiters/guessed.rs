@@ -1,0 +1,108 @@
+//! [`Upsert`]: the keys that an INSERT … ON CONFLICT of a routine would check with other parameters, so that they can be
+//! [claimed ahead](crate::calls_ahead).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use base::Key;
+use bytes::Bytes;
+use catalog::{RelationKind, TableDescriptor, TableLayout};
+use datum::Datum;
+use datum::volatility::Volatility;
+use proto::LockPurpose;
+use sql::plan::{OnConflict, Plan, PlanKind, Query};
+use sql_eval::Expr;
+use txn::{WantedLocks, WantedRows};
+
+use super::{ArbiterKey, claim_options, keys_of};
+use crate::Cx;
+use crate::dml::insert::arbiter_of;
+use crate::dml::{RowWriter, claims, key_locks, unique};
+
+/// An upsert whose rows follow from its parameters.
+pub(crate) struct Upsert<'p> {
+    table: &'p Arc<TableDescriptor>,
+    /// Its rows are those of `values`, passed through `select` and then through `row`.
+    values: &'p [Vec<Expr>],
+    select: Option<&'p [Expr]>,
+    row: &'p [Expr],
+    conflict: &'p OnConflict,
+}
+
+impl<'p> Upsert<'p> {
+    pub fn of(query: &'p Query) -> Option<Upsert<'p>> {
+        let write: &Plan = match &query.root.kind {
+            PlanKind::ByRow { write, .. } => write,
+            _ => &query.root,
+        };
+        let PlanKind::Insert { table, input, row, on_conflict: Some(conflict), .. } = &write.kind else {
+            return None;
+        };
+        let (source, select) = match &input.kind {
+            PlanKind::Project { input, exprs } => (&input.kind, Some(exprs.as_slice())),
+            kind => (kind, None),
+        };
+        let PlanKind::Values(values) = source else { return None };
+        // The others need more than one claim for a row, and a counter needs no lock.
+        let is_plain = !table.is_tree()
+            && !matches!(table.kind, RelationKind::View { .. })
+            && table.region_column().is_none()
+            && !unique::is_needed(table)
+            && !table.columns.iter().any(|column| column.commutative);
+        (is_plain && query.ctes.is_empty()).then_some(Upsert { table, values, select, row, conflict })
+    }
+
+    /// The locks that it takes with each of these parameters, for about `keys_max` keys at most. `cx` is that of a dry
+    /// run. `None` if no key is known.
+    pub fn wanted(
+        &self,
+        runs: impl Iterator<Item = Arc<[Datum]>>,
+        keys_max: usize,
+        cx: &mut Cx<'_>,
+    ) -> Option<WantedLocks> {
+        let writer = RowWriter::plain(self.table, cx.layout(self.table).ok()?);
+        let mut all: BTreeMap<Key, Option<(Arc<TableLayout>, usize)>> = BTreeMap::new();
+        for params in runs {
+            cx.state.params = params;
+            for values in self.values {
+                if all.len() < keys_max {
+                    all.extend(self.keys(&writer, values, cx).into_iter().map(|it| (it.key, it.index)));
+                }
+            }
+        }
+        let keys: Vec<Key> = all.keys().cloned().collect();
+        let has_entries = all.values().any(Option::is_some);
+        let updates = matches!(self.conflict, OnConflict::Update { .. });
+        let lock = claim_options(key_locks::on_conflict(self.table, self.conflict), updates, has_entries, cx);
+        let row_of = move |key: &Key, value: &Bytes| {
+            let (layout, index) = all.get(key)?.as_ref()?;
+            claims::row_of_entry(layout, *index, key, value).ok()
+        };
+        // Writers lock rows, and not their entries.
+        let purpose = if updates { LockPurpose::ClaimOrLock } else { LockPurpose::Await };
+        let rows =
+            has_entries.then(|| WantedRows { lock: lock.with_purpose(purpose), row_of: Box::new(row_of) });
+        (!keys.is_empty()).then_some(WantedLocks { lock, keys, rows })
+    }
+
+    /// All keys of one row, or none.
+    fn keys(&self, writer: &RowWriter, values: &[Expr], cx: &Cx<'_>) -> Vec<ArbiterKey> {
+        let mut row = guessed(values, &[], cx);
+        for exprs in self.select.into_iter().chain([self.row]) {
+            row = guessed(exprs, &row, cx);
+        }
+        let arbiter = arbiter_of(self.conflict);
+        let keys = cx.guess(|cx| keys_of(writer, &row, arbiter, cx)).unwrap_or_default();
+        // Without a target it also checks the primary key, which may be drawn later.
+        if arbiter.is_some() || keys.iter().any(|it| it.index.is_none()) { keys } else { Vec::new() }
+    }
+}
+
+/// A value that is drawn, or whose evaluation fails, is NULL.
+fn guessed(exprs: &[Expr], input: &[Datum], cx: &Cx<'_>) -> Vec<Datum> {
+    let value = |expr: &Expr| match expr.volatility() {
+        Volatility::Volatile => Datum::Null,
+        _ => cx.guess(|cx| expr.eval(input, &cx.eval())).unwrap_or_default(),
+    };
+    exprs.iter().map(value).collect()
+}
