@@ -106,21 +106,21 @@ impl Ddl<'_> {
                 Some(past) => past.next(&mut cx).await?,
                 None => running.next(&mut cx).await?,
             };
-            let Some(batch) = next else { return Ok(count) };
-            let complete = |mut row: Vec<Datum>| {
-                row.extend(region.clone());
-                row.push(Datum::Null);
-                writer.complete(&mut row, &cx);
-                row
-            };
-            let rows: Vec<Vec<Datum>> = batch.into_rows().map(complete).collect();
+            let Some(mut batch) = next else { return Ok(count) };
+            let width = batch.width() + usize::from(region.is_some()) + 1;
+            let mut rows = datum::Batch::with_capacity(width, batch.len());
+            for at in 0..batch.len() {
+                let values = batch.row_mut(at).iter_mut().map(std::mem::take);
+                rows.push(values.chain(region.clone()).chain([Datum::Null]));
+                writer.complete(rows.row_mut(at), &cx);
+            }
             if let Some(at) = table.sharding.and_then(|sharding| table.column_ordinal(sharding.column))
-                && rows.iter().any(|row| row[at].is_null())
+                && rows.rows().any(|row| row[at].is_null())
             {
                 return Err(contains_nulls(table, &table.columns[at].name, &cx));
             }
-            rows.iter().try_for_each(|row| cx.node.require_readable(row))?;
-            let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
+            rows.rows().try_for_each(|row| cx.node.require_readable(row))?;
+            let all: Vec<&[Datum]> = rows.rows().collect();
             writer.insert(&all, &mut cx).await?;
             count += all.len() as u64;
         }
