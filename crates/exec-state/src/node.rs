@@ -203,6 +203,8 @@ pub struct Counters {
     pub point_reads: Counter,
     /// Writes that have run without operators.
     pub point_writes: Counter,
+    /// Lines of COPY FROM that another thread has read.
+    pub copy_lines_ahead: Counter,
     pub errors: Counter,
     pub retries: Counter,
     pub conflicts_shown: Counter,
@@ -236,6 +238,11 @@ impl Node {
                 "sql_point_reads_total",
                 &[],
                 "Reads of one row without operators.",
+            ),
+            copy_lines_ahead: registry.counter(
+                "sql_copy_lines_ahead_total",
+                &[],
+                "Lines of COPY FROM that were read while earlier ones were inserted.",
             ),
             point_writes: registry.counter(
                 "sql_point_writes_total",

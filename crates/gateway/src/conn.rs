@@ -20,6 +20,7 @@ use datum::error::sqlstate;
 use exec::api::{ClientGone, Completion, Format};
 use exec::state::SessionShared;
 use exec::{CancelHandle, Session, Sink as _, Startup, TxnStatus};
+use futures::FutureExt as _;
 use pgwire::messages::extendedquery::{Bind, Describe, Parse};
 use pgwire::messages::startup::{Authentication, BackendKeyData, SecretKey};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
@@ -479,10 +480,13 @@ where
         loop {
             admission::yield_point().await;
             let failed = match self.next_frame().await? {
-                Frame::CopyData(data) => match watched!(self, self.session.copy_data(data)) {
-                    Ok(()) => continue,
-                    Err(error) => error,
-                },
+                Frame::CopyData(data) => {
+                    let data = self.with_arrived_data(data);
+                    match watched!(self, self.session.copy_data(data)) {
+                        Ok(()) => continue,
+                        Err(error) => error,
+                    }
+                }
                 Frame::Message(message) => match *message {
                     PgWireFrontendMessage::CopyDone(_) => {
                         return Ok(watched!(self, self.session.copy_done(&mut self.sink)));
@@ -512,6 +516,29 @@ where
             // The client may still send data of this COPY. `handle` ignores it.
             return Ok(Err(failed));
         }
+    }
+
+    /// Appends the data of the next messages of a COPY, as far as they have arrived and the session wants them.
+    fn with_arrived_data(&mut self, first: Bytes) -> Bytes {
+        let mut room = self.session.copy_bytes_wanted().saturating_sub(first.len());
+        let mut joined = Vec::new();
+        while room > 0 && self.framer.next_may_be_copy_data(&self.buf, room) {
+            if let Ok(Some(Frame::CopyData(data))) = self.framer.next(&mut self.buf) {
+                if joined.is_empty() {
+                    joined.extend_from_slice(&first);
+                }
+                joined.extend_from_slice(&data);
+                // Empty messages must end the loop too.
+                room -= data.len().max(1);
+                continue;
+            }
+            self.buf.reserve(READ_AHEAD_BYTES / 2);
+            // The next read finds the end of the connection again.
+            if !matches!(self.reader.read_buf(&mut self.buf).now_or_never(), Some(Ok(1..))) {
+                break;
+            }
+        }
+        if joined.is_empty() { first } else { joined.into() }
     }
 
     /// ReadyForQuery, after pending notifications.

@@ -73,6 +73,13 @@ impl Framer {
         self.skip.is_none() && buf.first() == Some(&b'S')
     }
 
+    /// Whether the next message may be a valid CopyData of at most this size, as far as the buffer shows.
+    pub fn next_may_be_copy_data(&self, buf: &BytesMut, bytes_max: usize) -> bool {
+        self.skip.is_none()
+            && buf.first().is_none_or(|kind| *kind == b'd')
+            && length(buf).is_none_or(|length| (4..=bytes_max.min(self.bytes_max)).contains(&length))
+    }
+
     /// The next message, or `None` if more bytes are needed.
     ///
     /// # Errors

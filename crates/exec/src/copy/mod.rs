@@ -1,6 +1,7 @@
 //! COPY: rows from and to the client in PostgreSQL's text, CSV and binary formats.
 
 pub(crate) mod from;
+mod lines;
 pub(crate) mod reader;
 mod skipping;
 pub(crate) mod to;

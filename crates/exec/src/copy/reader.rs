@@ -100,6 +100,11 @@ impl Reader {
         Ok(())
     }
 
+    /// The size of the data behind the current row.
+    pub fn unread_bytes(&self) -> usize {
+        self.buffer.len() - self.at
+    }
+
     /// The fields of the row that [`Reader::next`] found, without escapes. `None`: NULL.
     pub fn fields(&self) -> impl ExactSizeIterator<Item = Option<&[u8]>> {
         self.fields.iter().map(|place| {

@@ -675,6 +675,13 @@ impl Session {
         })
     }
 
+    /// Up to this size, the COPY under way is faster if it gets the data of several messages in one call.
+    pub fn copy_bytes_wanted(&self) -> usize {
+        let wanted = self.copy.as_ref().map_or(0, CopyIn::bytes_wanted);
+        // A conflict in an early message is retried, even if a later one is too much for the log.
+        (wanted as u64).min(self.log.room(self.node.config.replay_bytes_max)) as usize
+    }
+
     /// CopyDone. In a simple query, the statement's completion is sent to the sink and the rest of the string runs
     /// (see [`Session::simple`]). In the extended protocol, the completion is returned.
     pub fn copy_done<'a>(&'a mut self, sink: &'a mut dyn Sink) -> BoxFuture<'a, Result<Completion>> {

@@ -197,6 +197,11 @@ impl Log {
         self.reserved = None;
     }
 
+    /// How much more it may count without being dropped. There is no limit once it is.
+    pub fn room(&self, bytes_max: u64) -> u64 {
+        if self.barred.is_some() { u64::MAX } else { bytes_max.saturating_sub(self.bytes) }
+    }
+
     /// Counts memory. Beyond the limit the log is dropped, and the transaction continues without retries.
     pub fn grow(&mut self, bytes: u64, bytes_max: u64, memory: &base::memory::Account) {
         self.bytes += bytes;
