@@ -69,12 +69,12 @@ fn of_action(
         A::EnableTriggers(..) => Dependence::Write,
         // The table that a new foreign key references.
         A::AddConstraint(_) | A::AddColumn { .. } if !is_altered() => Dependence::Write,
-        // No row that was written belongs in the new partition, and no search for referencing rows has missed it.
-        A::Inheritance(InheritanceChange::Attach(..))
-            if id == table.id
-                && table.foreign_keys.is_empty()
-                && !before.children(table).any(|child| child.is_default_partition()) =>
-        {
+        // No search for referencing rows has missed the new partition. Who has used the default partition, or the one
+        // that is detached, depends on that itself (K16).
+        A::Inheritance(InheritanceChange::Attach(..)) if id == table.id && table.foreign_keys.is_empty() => {
+            Dependence::Whole
+        }
+        A::Inheritance(InheritanceChange::Detach { concurrently: true, .. }) if id == table.id => {
             Dependence::Whole
         }
         _ => Dependence::Lookup,

@@ -77,7 +77,13 @@ impl LockList<'_> {
             }
             S::RenameIndex { table, .. } => self.one(table.id, ShareUpdateExclusive),
             S::Drop(drop) => drop.objects.iter().for_each(|object| match object {
-                DropObject::Table(table) | DropObject::View(table) => self.tree(table.id, AccessExclusive),
+                DropObject::Table(table) | DropObject::View(table) => {
+                    // A writer locks the parent first too, and the partition when a row leads there.
+                    if let Some(parent) = session.catalog.snapshot.partitioned_parent(table) {
+                        self.one(parent.id, AccessExclusive);
+                    }
+                    self.tree(table.id, AccessExclusive);
+                }
                 DropObject::Index(table, _) => self.with_partitions(table, mode_of(statement)),
                 DropObject::Sequence(sequence) => self.one(sequence.id, AccessExclusive),
                 _ => {}
@@ -142,7 +148,16 @@ impl LockList<'_> {
                 }
                 AlterAction::Inheritance(change) => match change {
                     Attach(partition, _) if self.session.rights.require_owner(*partition).is_err() => {}
-                    Attach(partition, _) => self.tree(*partition, AccessExclusive),
+                    Attach(partition, _) => {
+                        // Its new foreign keys fail the open writers of all partitions. Where it has to wait for those of
+                        // the default partition anyway, it waits for all.
+                        let mut others = self.session.catalog.snapshot.children(&alter.table);
+                        if !alter.table.foreign_keys.is_empty() && others.any(|it| it.is_default_partition())
+                        {
+                            self.one(alter.table.id, Share);
+                        }
+                        self.tree(*partition, AccessExclusive);
+                    }
                     Detach { partition, .. } if alter.table.inheritance.children.contains(partition) => {
                         self.tree(*partition, AccessExclusive);
                     }

@@ -62,7 +62,12 @@ impl<'c, 'e> AsOwner<'c, 'e> {
 
 impl Drop for AsOwner<'_, '_> {
     fn drop(&mut self) {
-        if let Some(outer) = self.outer.take() {
+        if let Some(mut outer) = self.outer.take() {
+            // A late lock may have brought a newer catalog (K16).
+            let snapshot = self.cx.session().catalog.snapshot.clone();
+            if !Arc::ptr_eq(&snapshot, &outer.catalog.snapshot) {
+                outer = Arc::new(outer.with_catalog(snapshot));
+            }
             replace_session(self.cx, outer);
         }
     }

@@ -23,6 +23,8 @@ base::planted_bugs! {
     ReplanDropsTableLock,
     /// Against K15: a statement does not lock the tables to which only its foreign keys lead.
     LockOnlyNamedTables,
+    /// Against K16: a statement writes a partition as it was before the wait for its lock.
+    PartitionAsBound,
     /// RC2: after a wait for a lock, a statement goes on with the row as its snapshot has it.
     SkipRecheck,
     /// Against W7: the searches for the rows that reference several keys read the statement's snapshot.

@@ -69,7 +69,8 @@ impl Operator for ByRow<'_> {
                         super::update::targets(batch, writer, found, lock, &mut running.touched, cx).await?;
                 }
                 let is_many = batch.len() > 1 && cx.tx.may_batch_far_reads();
-                let mut arbiters = if is_many { running.arbiters(self.write, &batch, cx) } else { None };
+                let mut arbiters =
+                    if is_many { boxed(running.arbiters(self.write, &batch, cx)).await? } else { None };
                 if is_many
                     && running.merge_rows.is_none()
                     && let PlanKind::Merge { steps, .. } = &self.write.kind
@@ -187,12 +188,25 @@ impl<'p> Running<'p> {
     }
 
     /// The keys that ON CONFLICT will check for a batch of the input, if they can be known and should be claimed ahead.
-    fn arbiters(&self, write: &Plan, batch: &Batch, cx: &Cx<'_>) -> Option<Box<Arbiters>> {
-        let PlanKind::Insert { row, on_conflict: Some(conflict), .. } = &write.kind else { return None };
-        let writer = self.target.writer.as_ref().filter(|_| !self.target.may_replace_inserted(cx))?;
+    async fn arbiters(
+        &mut self,
+        write: &Plan,
+        batch: &Batch,
+        cx: &mut Cx<'_>,
+    ) -> Result<Option<Box<Arbiters>>> {
+        let PlanKind::Insert { row, on_conflict: Some(conflict), .. } = &write.kind else { return Ok(None) };
+        let Some(writer) = self.target.writer.as_ref().filter(|_| !self.target.may_replace_inserted(cx))
+        else {
+            return Ok(None);
+        };
         let rows: Vec<Vec<Datum>> =
             batch.rows().map(|input| self.target.guessed_row(row, input, cx)).collect();
-        Arbiters::of(writer, rows.iter().map(Vec::as_slice), conflict, cx)
+        if let Some(tree) = &writer.tree {
+            for row in &rows {
+                tree.lock_destination(row, cx).await?;
+            }
+        }
+        Ok(Arbiters::of(writer, rows.iter().map(Vec::as_slice), conflict, cx))
     }
 
     /// Locks the rows that MERGE is known to change in one request, as it does for a table without triggers.

@@ -24,8 +24,8 @@ use super::entry_rows::{self, EntryRows};
 use super::references::{self, Reference};
 use super::referencing::{Wanted, assigned, convert, find, referencing};
 use super::{
-    RowWriter, boxed, many_references, periods, postponed, regional_targets, routing, target, unique,
-    violation,
+    RowWriter, boxed, late_locks, many_references, periods, postponed, regional_targets, routing, target,
+    unique, violation,
 };
 use crate::homes::HomeSearch;
 use crate::scan::lock_options;
@@ -66,7 +66,12 @@ pub async fn inserted(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx: &mut 
     if !is_enforced(table, cx) {
         return Ok(());
     }
-    validate(table, rows, cx).await?;
+    for key in &table.foreign_keys {
+        if late_locks::has_late_targets(key, cx) {
+            boxed(late_locks::lock_targets(table, key, rows, cx)).await?;
+        }
+        refers(table, key, rows, cx).await?;
+    }
     // The checks of a single row stay, because its caller may move them to the queue of triggers.
     if rows.len() > 1 && cx.state.triggers.checks.len() > many_references::WAITING_MAX.get() {
         boxed(many_references::spill_checks(cx)).await?;
@@ -273,6 +278,9 @@ pub(crate) async fn updated(
         };
         let changed: Vec<&[Datum]> = pairs.iter().filter(differ).map(|(_, new)| *new).collect();
         if !changed.is_empty() {
+            if late_locks::has_late_targets(key, cx) {
+                boxed(late_locks::lock_targets(table, key, &changed, cx)).await?;
+            }
             refers(table, key, &changed, cx).await?;
         }
     }
@@ -859,6 +867,9 @@ async fn set_columns(
         }
         for (ordinal, expr) in &generated {
             new[*ordinal] = cx.waiting(|cx| expr.eval(&new, &cx.eval())).await?;
+        }
+        if let Some(tree) = &writer.tree {
+            boxed(tree.lock_destination(&new, cx)).await?;
         }
         cx.waiting(|cx| writer.check(&new, &checks, cx)).await?;
         changed.push(new);

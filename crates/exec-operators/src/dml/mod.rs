@@ -28,6 +28,7 @@ pub mod inverted;
 pub(crate) mod key_columns;
 pub(crate) mod key_locks;
 pub(crate) mod key_set;
+mod late_locks;
 mod many_references;
 pub(crate) mod merge;
 mod merge_rows;

@@ -70,6 +70,9 @@ pub fn write<'a>(
         let cx = owner.cx();
         let mut target = Target::new(table, checks, &[], cx)?;
         target.assign(columns.iter().copied());
+        if let Some(tree) = target.writer.as_mut().and_then(|writer| writer.tree.as_mut()) {
+            tree.has_all_locks = true;
+        }
         let Some(writer) = &target.writer else { return Err(Error::internal("a replica writes to a view")) };
         let has_triggers = has_replica_triggers(&cx.session().catalog.snapshot, table.id);
         let is_by_row =

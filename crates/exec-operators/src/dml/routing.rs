@@ -136,7 +136,7 @@ impl PartitionConstraint {
 
 /// Finds the partitions for rows of a partitioned table.
 pub(crate) struct Router {
-    root: Arc<TableDescriptor>,
+    pub root: Arc<TableDescriptor>,
     levels: Mutex<HashMap<DescriptorId, Arc<Level>>>,
 }
 
@@ -146,7 +146,10 @@ impl Router {
     }
 
     fn level(&self, table: &Arc<TableDescriptor>, cx: &Cx<'_>) -> Result<Arc<Level>> {
-        if let Some(level) = self.levels.lock().get(&table.id) {
+        // A late lock can give the statement a newer catalog.
+        if let Some(level) = self.levels.lock().get(&table.id)
+            && Arc::ptr_eq(&level.catalog, &cx.session().catalog.snapshot)
+        {
             return Ok(level.clone());
         }
         let level = Arc::new(Level::new(table, &self.root, &cx.session().catalog)?);
@@ -155,7 +158,7 @@ impl Router {
     }
 
     /// The lowest table that a row belongs to. It is partitioned if it has no partition for the row.
-    fn lowest(&self, row: &[Datum], cx: &Cx<'_>) -> Result<Arc<TableDescriptor>> {
+    pub fn lowest(&self, row: &[Datum], cx: &Cx<'_>) -> Result<Arc<TableDescriptor>> {
         let mut table = self.root.clone();
         while table.is_partitioned() {
             let level = self.level(&table, cx)?;
@@ -202,13 +205,17 @@ pub(super) fn holder_of_key(
     values: &[Datum],
     cx: &Cx<'_>,
 ) -> Result<(Arc<TableDescriptor>, Vec<ColumnId>)> {
+    let holder = Router::new(table).lowest(&row_of_key(table, columns, values), cx)?;
+    let columns = columns.iter().filter_map(|id| holder.same_column(table, *id)).collect();
+    Ok((holder, columns))
+}
+
+/// A row with these values, and NULL in its other columns.
+pub(super) fn row_of_key(table: &TableDescriptor, columns: &[ColumnId], values: &[Datum]) -> Vec<Datum> {
     let value = |id: ColumnId| {
         columns.iter().zip(values).find(|(own, _)| **own == id).map(|(_, value)| value.clone())
     };
-    let row: Vec<Datum> = table.columns.iter().map(|column| value(column.id).unwrap_or_default()).collect();
-    let holder = Router::new(table).lowest(&row, cx)?;
-    let columns = columns.iter().filter_map(|id| holder.same_column(table, *id)).collect();
-    Ok((holder, columns))
+    table.columns.iter().map(|column| value(column.id).unwrap_or_default()).collect()
 }
 
 /// For the foreign keys that reference a table above a partition: a row of the partition was deleted, or has become a

@@ -40,7 +40,7 @@ impl<'p> Target<'p> {
         cx: &Cx<'_>,
     ) -> Result<Target<'p>> {
         let is_view = matches!(table.kind, RelationKind::View { .. });
-        let writer = if is_view { None } else { Some(RowWriter::new(table, cx)?) };
+        let writer = if is_view { None } else { Some(RowWriter::new(table, cx)?.leaving_triggers()) };
         let generated = sql::bind_generated(table, &cx.session().catalog)?;
         Ok(Target { table, writer, checks, plans, generated, assigned: Vec::new() })
     }

@@ -43,6 +43,7 @@ impl TreeTriggers<'_> {
             return Ok(false);
         }
         self.writer.adopt(&from, row, new);
+        self.writer.lock_destination(new, cx).await?;
         if Arc::ptr_eq(&from, &self.writer.destination(new, cx)?) {
             return Ok(true);
         }
@@ -58,6 +59,7 @@ impl TreeTriggers<'_> {
     }
 
     async fn before_insert(&self, new: &mut [Datum], cx: &mut Cx<'_>) -> Result<bool> {
+        self.writer.lock_destination(new, cx).await?;
         let to = self.writer.destination(new, cx)?;
         let mut row = to.values(new, None, cx);
         if !self.fire_before(&to, Insert, None, Some(&mut row), cx).await? {

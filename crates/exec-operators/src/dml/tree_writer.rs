@@ -5,21 +5,24 @@
 //! [`RowWriter`]. So each table enforces its own constraints and foreign keys.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::Key;
 use base::map::{HashMap, HashSet};
-use catalog::{DescriptorId, IndexId, TREE_COLUMNS, TableDescriptor};
+use catalog::{DescriptorId, IndexId, TREE_COLUMNS, TableDescriptor, TriggerEvent, TriggerMode};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
+use exec_state::conflict::serialization_failure;
 use exec_state::error::corrupt;
 use exec_state::expressions::over_table;
 use exec_state::state::deferred::RemovedKey;
+use exec_state::table_locks::Mode;
 use parking_lot::Mutex;
 use sql::plan::{OnConflict, RowLock};
 use sql_eval::Expr;
 
 use super::routing::{self, PartitionConstraint, Router};
-use super::{RowWriter, foreign_keys, key_locks};
+use super::{RowWriter, foreign_keys, key_locks, late_locks};
 use crate::Cx;
 
 /// Writes rows of a tree.
@@ -30,7 +33,12 @@ pub(crate) struct TreeWriter {
     /// For a partitioned table.
     router: Option<Router>,
     constraint: PartitionConstraint,
+    /// The statement has locked these.
     members: Mutex<HashMap<DescriptorId, Arc<Member>>>,
+    /// It has locked all others too.
+    pub has_all_locks: bool,
+    /// Its caller fires the row triggers of the members. Otherwise the plan has seen none.
+    pub fires_triggers: bool,
 }
 
 /// A table of the tree that stores rows.
@@ -41,6 +49,8 @@ pub(super) struct Member {
     checks: Vec<(String, Expr)>,
     /// The generated columns that the parent does not compute.
     generated: Vec<(usize, Expr)>,
+    /// The statement has the locks for ON CONFLICT DO UPDATE.
+    may_upsert: AtomicBool,
 }
 
 /// A stored row before and after an update, each with its table.
@@ -77,6 +87,8 @@ impl TreeWriter {
             router: tree.is_partitioned().then(|| Router::new(tree)),
             constraint: PartitionConstraint::new(tree, &cx.session().catalog)?,
             members: Mutex::default(),
+            has_all_locks: false,
+            fires_triggers: false,
         })
     }
 
@@ -100,7 +112,8 @@ impl TreeWriter {
             .enforced_checks()
             .map(|check| Ok((check.name.clone(), over_table(&check.expr, table, catalog)?)));
         let (writer, checks) = (RowWriter::new(table, cx)?, checks.collect::<Result<_>>()?);
-        let member = Arc::new(Member { writer, sources, checks, generated });
+        let member =
+            Arc::new(Member { writer, sources, checks, generated, may_upsert: AtomicBool::new(false) });
         self.members.lock().insert(id, member.clone());
         Ok(member)
     }
@@ -121,11 +134,41 @@ impl TreeWriter {
         }
     }
 
-    /// The table in which a new row has to be stored.
+    /// The table in which a new row has to be stored. Unless [`TreeWriter::lock_destination`] has seen the row, this may
+    /// fail with 40001.
     pub(super) fn destination(&self, row: &[Datum], cx: &Cx<'_>) -> Result<Arc<Member>> {
         let Some(router) = &self.router else { return self.member(self.named_table(row), cx) };
         self.constraint.check(&self.tree, row, cx)?;
-        self.member(router.route(row, cx)?.id, cx)
+        let partition = router.route(row, cx)?;
+        if let Some(member) = self.members.lock().get(&partition.id) {
+            return Ok(member.clone());
+        }
+        if !self.has_all_locks && !late_locks::are_held(self.tree.id, &partition, Mode::RowExclusive, cx) {
+            return Err(serialization_failure().detail("A partition was added while the statement ran."));
+        }
+        self.check_triggers(&partition, TriggerEvent::Insert)?;
+        self.member(partition.id, cx)
+    }
+
+    /// Locks the partition of a new row (K16). If there is none, [`TreeWriter::check`] gives the error.
+    pub(super) async fn lock_destination(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
+        let Some(router) = &self.router else { return Ok(()) };
+        if cx.guess(|cx| self.destination(row, cx)).is_some() {
+            return Ok(());
+        }
+        let lowest = late_locks::route(router, row, Mode::RowExclusive, cx).await?;
+        let Some(partition) = lowest.filter(|table| !table.is_partitioned()) else { return Ok(()) };
+        self.check_triggers(&partition, TriggerEvent::Insert)?;
+        self.member(partition.id, cx).map(drop)
+    }
+
+    /// Returns 40001 if a partition has got a trigger before its late lock, and the plan writes in batches.
+    fn check_triggers(&self, partition: &TableDescriptor, event: TriggerEvent) -> Result<()> {
+        let mut enabled = partition.triggers.list.iter().filter(|it| it.mode != TriggerMode::Disabled);
+        if self.fires_triggers || !enabled.any(|it| it.for_each_row && it.events.contains(&event)) {
+            return Ok(());
+        }
+        Err(serialization_failure().detail("A partition has got a trigger while the statement ran."))
     }
 
     /// The primary key of the stored row.
@@ -134,12 +177,12 @@ impl TreeWriter {
         member.writer.layout.row_key(stored)
     }
 
-    /// Makes a new row name the table that will store it. If there is none, [`TreeWriter::check`] gives the error.
-    pub fn complete(&self, row: &mut [Datum], cx: &Cx<'_>) {
-        if let Ok(member) = self.destination(row, cx) {
-            let stored = member.values(row, self.carried(&member, row), cx);
-            self.adopt(&member, stored, row);
-        }
+    /// Makes a new row name the table that will store it. Returns `false` if there is none, or it is not locked yet.
+    pub fn complete(&self, row: &mut [Datum], cx: &Cx<'_>) -> bool {
+        let Ok(member) = self.destination(row, cx) else { return false };
+        let stored = member.values(row, self.carried(&member, row), cx);
+        self.adopt(&member, stored, row);
+        true
     }
 
     /// The table that a complete row names, if it generates columns that the parent does not.
@@ -270,6 +313,11 @@ impl TreeWriter {
     ) -> proto::BoxFuture<'a, Result<Option<Vec<Datum>>>> {
         Box::pin(async move {
             let member = self.destination(row, cx)?;
+            if matches!(conflict, OnConflict::Update { .. }) && !member.may_upsert.load(Ordering::Relaxed) {
+                self.check_triggers(member.table(), TriggerEvent::Update)?;
+                late_locks::lock_referencing(self.tree.id, member.table(), cx).await?;
+                member.may_upsert.store(true, Ordering::Relaxed);
+            }
             let conflict = match conflict {
                 OnConflict::Nothing(index) => {
                     OnConflict::Nothing(index.map(|index| self.index_in(&member, index, cx)).transpose()?)

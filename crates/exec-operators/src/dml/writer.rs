@@ -122,6 +122,14 @@ impl RowWriter {
         Ok(writer)
     }
 
+    /// The caller looks for the triggers of the partitions once its rows are complete, and fires them.
+    pub fn leaving_triggers(mut self) -> RowWriter {
+        if let Some(tree) = &mut self.tree {
+            tree.fires_triggers = true;
+        }
+        self
+    }
+
     /// Whether it was made by [`RowWriter::filling`].
     pub(crate) fn is_filling(&self) -> bool {
         self.greatest.lock().is_some()
@@ -176,9 +184,8 @@ impl RowWriter {
     /// Sets the hidden key of a row without a primary key.
     pub fn complete(&self, row: &mut [Datum], cx: &Cx<'_>) {
         if let Some(tree) = &self.tree {
-            return tree.complete(row, cx);
-        }
-        if let Some(ordinal) = self.hidden_key
+            tree.complete(row, cx);
+        } else if let Some(ordinal) = self.hidden_key
             && row[ordinal].is_null()
         {
             row[ordinal] = Datum::Int8(cx.node.next_rowid());
@@ -186,12 +193,17 @@ impl RowWriter {
     }
 
     /// [`RowWriter::complete`] for a row of a statement. A row of a parent table also gets the columns that only its
-    /// partition or child generates, because policies and RETURNING must see them.
+    /// partition or child generates, because policies and RETURNING must see them. Its partition is locked.
     pub(crate) async fn complete_new(&self, row: &mut [Datum], cx: &mut Cx<'_>) -> Result<()> {
-        self.complete(row, cx);
-        if let Some(tree) = &self.tree
-            && let Some(member) = tree.generating(row)
-        {
+        let Some(tree) = &self.tree else {
+            self.complete(row, cx);
+            return Ok(());
+        };
+        if !tree.complete(row, cx) {
+            super::boxed(tree.lock_destination(row, cx)).await?;
+            tree.complete(row, cx);
+        }
+        if let Some(member) = tree.generating(row) {
             let stored = Box::pin(cx.waiting(|cx| tree.stored(&member, row, cx))).await?;
             tree.adopt(&member, stored, row);
         }

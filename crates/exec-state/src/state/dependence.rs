@@ -15,7 +15,7 @@ use sql::plan::Query;
 
 use super::Tx;
 use crate::stored_catalog::StoredCatalog;
-use crate::table_locks::ReachedTables;
+use crate::table_locks::{ReachedTables, WeakLocks};
 
 /// What a transaction has done with an object. Each variant includes those before it. The numbers are part of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,10 +78,9 @@ fn used_by(query: &Query) -> impl Iterator<Item = DescriptorId> {
 }
 
 impl Tx {
-    /// Makes the commit validate the descriptors that a statement depends on: those of its plan, if it has one, and
-    /// those of the tables that it reaches.
-    pub fn add_statement_reads(&mut self, plan: Option<&Query>, reached: &ReachedTables) {
-        let Some(query) = plan else { return self.depend_on_reached(reached) };
+    /// Makes the commit validate the descriptors that a statement depends on: those of its plan, and those of the
+    /// tables that it reaches.
+    pub fn add_statement_reads(&mut self, query: &Query, reached: &ReachedTables) {
         if self.uses_markers() {
             return self.add_plan_markers(query, reached);
         }
@@ -89,6 +88,24 @@ impl Tx {
             used_by(query).for_each(|id| self.depend_on(id, Dependence::Write));
         }
         self.depend_on_reached(reached);
+    }
+
+    /// The same for COPY FROM. It reads nothing of a partitioned table but the bounds of the partitions that it locks.
+    /// So a marker is enough at each level, and others can attach and detach partitions beside a load that is too
+    /// large to be retried.
+    pub fn add_copy_reads(&mut self, weak: &WeakLocks) {
+        let has_markers = self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4);
+        let routed = weak.routed().next().filter(|_| has_markers && !self.uses_markers());
+        for (id, is_written) in weak.reached().iter() {
+            if Some(id) != routed {
+                self.depend_on_locked(id, is_written);
+                continue;
+            }
+            if let Some(span) = self.note_exactly(id, Dependence::Granted) {
+                self.add_catalog_read(span);
+            }
+            self.prepare_write(id);
+        }
     }
 
     fn add_plan_markers(&mut self, query: &Query, reached: &ReachedTables) {
@@ -112,16 +129,43 @@ impl Tx {
     /// These are the tables of the statement's locks. So DDL that does not wait for the transaction, such as that on
     /// the parent of a deleted row, does not fail it either.
     fn depend_on_reached(&mut self, reached: &ReachedTables) {
+        reached.iter().for_each(|(id, is_written)| self.depend_on_locked(id, is_written));
+    }
+
+    #[inline]
+    fn depend_on_locked(&mut self, id: DescriptorId, is_written: bool) {
+        self.depend_on(id, if is_written { Dependence::Write } else { Dependence::Lookup });
+        if is_written {
+            self.prepare_write(id);
+        }
+    }
+
+    #[inline]
+    fn prepare_write(&mut self, id: DescriptorId) {
+        let Some(table) = self.catalog.table_by_id(id).cloned() else { return };
+        // It decides now, before a wait for a lock can move the snapshot away from the catalog.
+        self.orders_changes(&table);
+        if self.dependences.has_old_nodes {
+            self.depend_on_referencing(&table);
+        }
+    }
+
+    /// The same for the tables of late locks (K16).
+    pub(crate) fn add_late_reads(&mut self, reached: &ReachedTables) {
         for (id, is_written) in reached.iter() {
-            self.depend_on(id, if is_written { Dependence::Write } else { Dependence::Lookup });
-            if is_written && let Some(table) = self.catalog.table_by_id(id).cloned() {
-                // It decides now, before a wait for a lock can move the snapshot away from the catalog.
-                self.orders_changes(&table);
-                if self.dependences.has_old_nodes {
-                    self.depend_on_referencing(&table);
-                }
+            let dependence = if is_written { Dependence::Write } else { Dependence::Lookup };
+            if let Some(span) = self.note_dependence(id, dependence) {
+                self.add_late_catalog_read(span);
+            }
+            if is_written {
+                self.prepare_write(id);
             }
         }
+    }
+
+    /// Whether the commit validates at least so much of an object.
+    pub(crate) fn has_dependence(&self, id: DescriptorId, dependence: Dependence) -> bool {
+        self.dependences.planned.get(&id).copied().flatten() >= Some(dependence)
     }
 
     fn depend_on_referencing(&mut self, table: &Arc<TableDescriptor>) {
@@ -139,10 +183,18 @@ impl Tx {
     }
 
     fn depend_on(&mut self, id: DescriptorId, dependence: Dependence) {
+        if let Some(span) = self.note_dependence(id, dependence) {
+            self.add_catalog_read(span);
+        }
+    }
+
+    /// Returns the span that the commit must validate, unless it does so already.
+    #[inline]
+    fn note_dependence(&mut self, id: DescriptorId, dependence: Dependence) -> Option<Span> {
         // System tables never change, but their rows come from the catalog of the snapshot.
         if catalog::system::table_by_id(id).is_some() {
             self.reads.has_unlisted = true;
-            return;
+            return None;
         }
         let dependence = match dependence {
             _ if !self.uses_markers() => Dependence::Whole,
@@ -153,14 +205,20 @@ impl Tx {
             }
             other => other,
         };
+        self.note_exactly(id, dependence)
+    }
+
+    #[inline]
+    fn note_exactly(&mut self, id: DescriptorId, dependence: Dependence) -> Option<Span> {
         let known = self.dependences.planned.get(&id).copied().flatten();
-        if known < Some(dependence) {
-            self.dependences.planned.insert(id, Some(dependence));
-            if dependence != Dependence::Whole && !self.savepoints.is_empty() {
-                self.dependences.undoable.push(Undoable::Marker { id, added: dependence, before: known });
-            }
-            self.add_catalog_read(Span::point(dependence.key(id)));
+        if known >= Some(dependence) {
+            return None;
         }
+        self.dependences.planned.insert(id, Some(dependence));
+        if dependence != Dependence::Whole && !self.savepoints.is_empty() {
+            self.dependences.undoable.push(Undoable::Marker { id, added: dependence, before: known });
+        }
+        Some(Span::point(dependence.key(id)))
     }
 
     /// Notes that the commit validates the barriers of a table. Returns whether that is new.

@@ -153,7 +153,7 @@ impl Tx {
     }
 
     /// Whether it has changed this descriptor.
-    pub(crate) fn has_changed(&self, id: DescriptorId) -> bool {
+    pub fn has_changed(&self, id: DescriptorId) -> bool {
         self.own.changes.descriptors.contains(&id)
     }
 
@@ -207,6 +207,19 @@ impl Tx {
             true => self.txn.add_later_read(span, &self.stored.version, self.own.base_ts),
             false => self.txn.add_read_with(span, &self.stored.version),
         }
+    }
+
+    /// The same in the middle of a statement, whose catalog can be newer than its snapshot under READ COMMITTED too.
+    pub(crate) fn add_late_catalog_read(&mut self, span: Span) {
+        match self.txn.rules().validates_reads {
+            true => self.txn.add_read_with(span, &self.stored.version),
+            false => self.txn.add_later_read(span, &self.stored.version, self.own.base_ts),
+        }
+    }
+
+    /// The timestamp at which its catalog was read.
+    pub(crate) fn catalog_ts(&self) -> Timestamp {
+        self.own.base_ts
     }
 
     /// Brings the temporary tables of all sessions up to date, for work that depends on them. The snapshot and the rest of

@@ -190,6 +190,19 @@ impl StatementSession {
         StatementSession { semantics: self.semantics, is_as_of: self.is_as_of, is_dry_run: true, ..copy }
     }
 
+    /// The session with which the statement goes on in a newer catalog (K16). It takes over the notifications.
+    pub fn with_catalog(&self, snapshot: Arc<catalog::Snapshot>) -> StatementSession {
+        let mut next = self.for_dry_run();
+        next.catalog.snapshot = snapshot;
+        next.join_transaction_of(self);
+        (next.is_dry_run, next.only_reads) = (self.is_dry_run, self.only_reads);
+        next.recorded = self.recorded.clone();
+        next.portals = Mutex::new(self.portals.lock().clone());
+        next.measured = Mutex::new(self.measured.lock().take());
+        next.notifications.lock().append(&mut self.notifications.lock());
+        next
+    }
+
     /// Takes over what another session of the same statement knows about the transaction.
     pub fn join_transaction_of(&mut self, other: &StatementSession) {
         self.is_in_block = other.is_in_block;

@@ -4,11 +4,13 @@
 //! | file | |
 //! |---|---|
 //! | `statement.rs` | the weak locks that a statement needs |
+//! | `late.rs` | those that it takes while it runs |
 //! | `barriers.rs` | barriers in the database |
 //! | `kept_snapshot.rs` | what differs under snapshot isolation |
 
 mod barriers;
 mod kept_snapshot;
+mod late;
 mod statement;
 
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use datum::{Error, Result};
 use table_locks::{Options, StrongLock, conflict};
 
 pub(crate) use barriers::StoredBarriers;
+pub use late::is_locked;
 pub use statement::{ReachedTables, WeakLocks};
 pub use table_locks::{Fence, Mode, Noted, Wait};
 

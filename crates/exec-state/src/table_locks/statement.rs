@@ -1,14 +1,15 @@
 //! [`WeakLocks`]: the weak locks of a statement, on all tables that it can reach.
 //!
 //! They are taken before it runs, so that it can be bound again after a wait (K15). PostgreSQL locks the tables of foreign
-//! keys, and the partitions for new rows, only when a row leads there. A routine or trigger locks the tables of its own statements.
+//! keys only when a row leads there. Here that holds only for the partitions of new rows and of referenced ones: see
+//! [`super::late`]. A routine or trigger locks the tables of its own statements.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::Span;
 use catalog::{
-    ColumnId, DescriptorId, Generated, IndexKeyKind, ReferentialAction, Snapshot, TableDescriptor,
-    TriggerEvent, TriggerTiming,
+    ColumnId, DescriptorId, ForeignKeyDescriptor, Generated, IndexKeyKind, ReferentialAction, Snapshot,
+    TableDescriptor, TriggerEvent, TriggerTiming,
 };
 use sql::plan::{MergeAction, OnConflict, PlanKind, Query};
 use sql_eval::Expr;
@@ -28,6 +29,8 @@ pub struct WeakLocks {
     /// The number of locks on tables that its plan names. Foreign keys lead to the others.
     named: usize,
     reached: ReachedTables,
+    /// The tables whose partitions it may lock while it runs (K16).
+    late: Box<[(DescriptorId, Mode)]>,
 }
 
 /// The tables whose rows a statement may write, lock, or look up for a foreign key. Temporary ones are among them.
@@ -51,6 +54,7 @@ struct Reach<'a> {
     positions: BTreeMap<DescriptorId, usize>,
     /// Each with whether that includes all descendants.
     followed: BTreeSet<(DescriptorId, Change, bool)>,
+    late: Vec<(DescriptorId, Mode)>,
 }
 
 impl WeakLocks {
@@ -70,8 +74,45 @@ impl WeakLocks {
     /// The locks of COPY FROM.
     pub fn of_copy(table: &TableDescriptor, catalog: &Snapshot, owner: Owner) -> WeakLocks {
         let mut reach = Reach::new(catalog);
+        reach.insert_unrouted(table);
+        reach.finish(owner)
+    }
+
+    /// The locks of a subscription for a table. It also changes rows that it does not route, so it locks all partitions.
+    pub fn of_replica(table: &TableDescriptor, catalog: &Snapshot, owner: Owner) -> WeakLocks {
+        let mut reach = Reach::new(catalog);
         reach.write(table, Change::Insert);
         reach.finish(owner)
+    }
+
+    /// The late locks for a row that is written to a partition (ROW EXCLUSIVE) or looked up there (ROW SHARE). `path` is
+    /// that partition, and then those above it that are not locked from the start. As in DDL, the highest goes first.
+    pub fn of_partition(
+        path: &[&TableDescriptor],
+        mode: Mode,
+        catalog: &Snapshot,
+        owner: Owner,
+    ) -> WeakLocks {
+        let mut reach = Reach::new(catalog);
+        for table in path.iter().rev() {
+            reach.lock(table.id, mode);
+            if mode == Mode::RowExclusive {
+                WeakLocks::own_keys(table).for_each(|key| reach.lock_target(key));
+            }
+        }
+        reach.finish(owner)
+    }
+
+    /// The locks for an update of any columns of a partition.
+    pub fn of_update(partition: &TableDescriptor, catalog: &Snapshot, owner: Owner) -> WeakLocks {
+        let mut reach = Reach::new(catalog);
+        reach.write(partition, Change::Update(None));
+        reach.finish(owner)
+    }
+
+    /// The foreign keys of a partition that the locks of its parent do not cover.
+    pub fn own_keys(partition: &TableDescriptor) -> impl Iterator<Item = &ForeignKeyDescriptor> {
+        partition.foreign_keys.iter().filter(|key| partition.inheritance.parent_of(key.oid).is_none())
     }
 
     /// The locks of LOCK TABLE in a weak mode.
@@ -81,15 +122,33 @@ impl WeakLocks {
         reach.finish(owner)
     }
 
-    /// Its tables, each with whether it does more there than check a foreign key.
-    pub fn tables(&self) -> impl Iterator<Item = (DescriptorId, bool)> {
+    /// Its tables, each with whether it does more there than check a foreign key. Those of late locks are among them.
+    pub fn tables(&self, catalog: &Snapshot) -> Vec<(DescriptorId, bool)> {
+        let mut reach = Reach::new(catalog);
+        for (id, mode) in &self.late {
+            match catalog.table_by_id(*id).filter(|_| *mode == Mode::RowExclusive) {
+                Some(table) => reach.write(table, Change::Update(None)),
+                None => reach.lock_tree(*id, *mode),
+            }
+        }
+        for (id, mode) in std::mem::take(&mut reach.late) {
+            reach.lock_tree(id, mode);
+        }
         let is_direct = |at: usize, mode: Mode| at < self.named || mode == Mode::RowExclusive;
-        self.locks.iter().enumerate().map(move |(at, (id, mode))| (DescriptorId(*id), is_direct(at, *mode)))
+        let first =
+            self.locks.iter().enumerate().map(|(at, (id, mode))| (DescriptorId(*id), is_direct(at, *mode)));
+        let later = reach.locks.iter().filter(|(id, _)| is_shared(catalog, *id));
+        first.chain(later.map(|(id, mode)| (*id, *mode == Mode::RowExclusive))).collect()
     }
 
     /// The tables whose rows it may write, lock, or look up for a foreign key.
     pub fn reached(&self) -> &ReachedTables {
         &self.reached
+    }
+
+    /// The partitioned tables whose partitions it locks late for new rows.
+    pub fn routed(&self) -> impl Iterator<Item = DescriptorId> {
+        self.late.iter().filter(|(_, mode)| *mode == Mode::RowExclusive).map(|(id, _)| *id)
     }
 
     /// Whether it has a lock on this table.
@@ -122,7 +181,8 @@ fn update_of(table: &TableDescriptor, set: &[(usize, Expr)]) -> Change {
 
 impl<'a> Reach<'a> {
     fn new(catalog: &'a Snapshot) -> Reach<'a> {
-        Reach { catalog, locks: Vec::new(), positions: BTreeMap::new(), followed: BTreeSet::new() }
+        let (positions, followed) = (BTreeMap::new(), BTreeSet::new());
+        Reach { catalog, locks: Vec::new(), positions, followed, late: Vec::new() }
     }
 
     /// Locks the tables whose rows a plan writes or locks.
@@ -136,25 +196,41 @@ impl<'a> Reach<'a> {
                 }
                 PlanKind::Insert { table, on_conflict, .. } => {
                     let is_routed = !query.partitions.unrouted.contains(&table.id);
-                    self.write_in(table, Change::Insert, is_routed.then_some(query));
-                    if let Some(OnConflict::Update { set, .. }) = on_conflict {
-                        self.write_in(table, update_of(table, set), is_routed.then_some(query));
+                    if is_routed {
+                        self.write_chosen(table, Change::Insert, query);
+                    } else {
+                        self.insert_unrouted(table);
+                    }
+                    match on_conflict {
+                        Some(OnConflict::Update { set, .. }) if is_routed => {
+                            self.write_chosen(table, update_of(table, set), query);
+                        }
+                        Some(OnConflict::Update { set, .. }) => {
+                            self.write_each(vec![(table.id, update_of(table, set), false)]);
+                        }
+                        _ => {}
                     }
                 }
                 PlanKind::Update { table, set, .. } => {
-                    let stays =
-                        !table.is_partitioned() || query.is_outline() || !self.may_move(table, set, query);
-                    self.write_in(table, update_of(table, set), stays.then_some(query));
+                    self.write_chosen(table, update_of(table, set), query);
+                    if table.is_partitioned() && self.may_move(table, set, query) {
+                        self.lock_later(table.id, Mode::RowExclusive);
+                    }
                 }
-                PlanKind::Delete { table, .. } => self.write_in(table, Change::Delete, Some(query)),
+                PlanKind::Delete { table, .. } => self.write_chosen(table, Change::Delete, query),
                 PlanKind::Merge { table, steps, .. } => {
-                    self.lock_tree(table.id, Mode::RowExclusive);
+                    self.chosen(table, query).into_iter().for_each(|id| self.lock(id, Mode::RowExclusive));
+                    if table.is_partitioned() {
+                        self.lock_later(table.id, Mode::RowExclusive);
+                    }
                     for step in steps {
                         match &step.action {
                             MergeAction::Nothing => {}
-                            MergeAction::Insert(_) => self.write(table, Change::Insert),
-                            MergeAction::Update(set) => self.write(table, update_of(table, set)),
-                            MergeAction::Delete => self.write(table, Change::Delete),
+                            MergeAction::Insert(_) => self.write_chosen(table, Change::Insert, query),
+                            MergeAction::Update(set) => {
+                                self.write_chosen(table, update_of(table, set), query)
+                            }
+                            MergeAction::Delete => self.write_chosen(table, Change::Delete, query),
                         }
                     }
                 }
@@ -181,6 +257,22 @@ impl<'a> Reach<'a> {
                 self.catalog.with_descendants(id).iter().for_each(|member| self.lock(member.id, mode));
             }
             _ => self.lock(id, mode),
+        }
+    }
+
+    fn lock_later(&mut self, partitioned: DescriptorId, mode: Mode) {
+        if !self.late.contains(&(partitioned, mode)) {
+            self.late.push((partitioned, mode));
+        }
+    }
+
+    /// Locks the table in which a foreign key looks. The check of a period reads all its partitions.
+    fn lock_target(&mut self, key: &ForeignKeyDescriptor) {
+        if !key.period && self.catalog.table_by_id(key.target).is_some_and(|target| target.is_partitioned()) {
+            self.lock(key.target, Mode::RowShare);
+            self.lock_later(key.target, Mode::RowShare);
+        } else {
+            self.lock_tree(key.target, Mode::RowShare);
         }
     }
 
@@ -214,18 +306,29 @@ impl<'a> Reach<'a> {
 
     /// Locks a table whose rows change, and those that its partitions and foreign keys lead to.
     fn write(&mut self, table: &TableDescriptor, change: Change) {
-        self.write_in(table, change, None);
+        self.write_each(vec![(table.id, change, true)]);
     }
 
-    /// The same. With a query, only the partitions that it has chosen change.
-    fn write_in(&mut self, table: &TableDescriptor, change: Change, query: Option<&Query>) {
+    /// The same with only the partitions that a query has chosen.
+    fn write_chosen(&mut self, table: &TableDescriptor, change: Change, query: &Query) {
+        if !table.is_partitioned() {
+            return self.write(table, change);
+        }
+        let chosen = self.chosen(table, query);
+        self.write_each(chosen.into_iter().rev().map(|id| (id, change.clone(), false)).collect());
+    }
+
+    /// The same for new rows whose partitions are not known yet.
+    fn insert_unrouted(&mut self, table: &TableDescriptor) {
+        self.write_each(vec![(table.id, Change::Insert, false)]);
+        if table.is_partitioned() {
+            self.lock_later(table.id, Mode::RowExclusive);
+        }
+    }
+
+    /// The same for several tables, the last one first. Each comes with whether its descendants change too.
+    fn write_each(&mut self, mut pending: Vec<(DescriptorId, Change, bool)>) {
         let catalog = self.catalog;
-        let mut pending = match query.filter(|_| table.is_partitioned()) {
-            Some(query) => {
-                self.chosen(table, query).into_iter().rev().map(|id| (id, change.clone(), false)).collect()
-            }
-            None => vec![(table.id, change, true)],
-        };
         while let Some((id, change, descends)) = pending.pop() {
             let Some(table) = catalog.table_by_id(id) else { continue };
             self.lock(id, Mode::RowExclusive);
@@ -256,7 +359,7 @@ impl<'a> Reach<'a> {
             for member in std::iter::once(table).chain(catalog.partitioned_ancestors(table)) {
                 if change != Change::Delete {
                     let checked = member.foreign_keys.iter().filter(|key| sets(&key.columns));
-                    checked.for_each(|key| self.lock_tree(key.target, Mode::RowShare));
+                    checked.for_each(|key| self.lock_target(key));
                 }
                 if change == Change::Insert {
                     continue;
@@ -295,6 +398,7 @@ impl<'a> Reach<'a> {
             locks,
             named: 0,
             reached: ReachedTables(self.locks),
+            late: self.late.into(),
         }
     }
 }

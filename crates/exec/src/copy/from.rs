@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use datum::error::sqlstate;
 use datum::{Batch, ColumnType, Datum, Error, Result};
 use exec_operators::dml::first_error::is_about_row;
 use exec_operators::dml::insert::make_rows;
@@ -12,7 +13,7 @@ use exec_operators::triggers::Operation;
 use exec_operators::{Cx, StatementState, eval_rows};
 use exec_state::api::Sink as _;
 use exec_state::copy_progress::{CopyCounts, CopyKind, CopyProgress};
-use exec_state::error::client_gone;
+use exec_state::error::{client_gone, is_retryable};
 use sql::statement::{Copy, CopyFormat, CopyWhat};
 
 use super::encoding_of;
@@ -28,6 +29,7 @@ pub(crate) struct CopyIn {
     copy: Arc<Copy>,
     lines: Box<Lines>,
     state: StatementState,
+    triggers: KnownTriggers,
     rows: u64,
     progress: CopyProgress,
     /// With `ON_ERROR ignore`.
@@ -66,7 +68,17 @@ impl Session {
         let skipped = copy.options.skipping.map(SkippedLines::new);
         let copy: Arc<Copy> = Arc::from(copy);
         let lines = Box::new(Lines::new(copy.clone(), names, types, encoding));
-        self.set_copy(CopyIn { copy, lines, state, rows: 0, progress, skipped, deadline, simple });
+        self.set_copy(CopyIn {
+            copy,
+            lines,
+            state,
+            triggers: None,
+            rows: 0,
+            progress,
+            skipped,
+            deadline,
+            simple,
+        });
         output.sink.copy_in(binary, count).map_err(client_gone)?;
         output.sink.flush().await.map_err(client_gone)
     }
@@ -85,7 +97,7 @@ impl Session {
             }
             let mut cx = self.cx(&mut copy.state)?;
             let session = cx.session().clone();
-            if let Some(operation) = triggered(&copy.copy, &cx) {
+            if let Some(operation) = triggered(&copy.copy, &mut copy.triggers, &cx) {
                 boxed(operation.before_statement(&mut cx)).await?;
             }
             while lines.advance(last)? {
@@ -107,8 +119,11 @@ impl Session {
                 while lines.is_full() {
                     let (batch, texts) = lines.take();
                     let reading = lines.read_ahead(last, cx.node, session.clone(), deadline);
-                    let (ahead, rows) =
-                        futures::future::join(reading, write(&copy.copy, batch, &texts, &mut cx)).await;
+                    let (ahead, rows) = futures::future::join(
+                        reading,
+                        write(&copy.copy, &mut copy.triggers, batch, &texts, &mut cx),
+                    )
+                    .await;
                     // The errors of earlier lines come first.
                     let rows = rows?;
                     copy.progress.add(texts.counts(rows));
@@ -119,13 +134,13 @@ impl Session {
             }
             if last {
                 let (batch, texts) = lines.take();
-                let rows = write(&copy.copy, batch, &texts, &mut cx).await?;
+                let rows = write(&copy.copy, &mut copy.triggers, batch, &texts, &mut cx).await?;
                 if let Some(skipped) = &copy.skipped {
                     skipped.finish(&cx);
                 }
                 copy.progress.add(texts.counts(rows));
                 copy.rows += rows;
-                if let Some(operation) = triggered(&copy.copy, &cx) {
+                if let Some(operation) = triggered(&copy.copy, &mut copy.triggers, &cx) {
                     boxed(operation.after_statement(&mut cx)).await?;
                 }
                 foreign_keys::finish(&mut cx).await?;
@@ -178,15 +193,22 @@ pub(super) fn with_context(
     error
 }
 
+/// Whether a COPY fires triggers in this catalog. The answer costs a look at each partition.
+type KnownTriggers = Option<(Arc<catalog::Snapshot>, bool)>;
+
 /// The operation of a COPY into a table or view that has triggers for it.
-fn triggered<'c>(copy: &'c Copy, cx: &Cx<'_>) -> Option<Operation<'c>> {
+fn triggered<'c>(copy: &'c Copy, known: &mut KnownTriggers, cx: &Cx<'_>) -> Option<Operation<'c>> {
     let CopyWhat::From { table, .. } = &copy.what else { return None };
     let event = catalog::TriggerEvent::Insert;
     let fires = |table: &Arc<catalog::TableDescriptor>| {
         table.triggers.list.iter().any(|trigger| trigger.events.contains(&event))
     };
-    let has_triggers = fires(table)
-        || (table.is_tree() && cx.session().catalog.snapshot.with_descendants(table.id).iter().any(fires));
+    let catalog = &cx.session().catalog.snapshot;
+    let has_triggers = match known.as_ref() {
+        Some((seen, has_triggers)) if Arc::ptr_eq(seen, catalog) => *has_triggers,
+        _ => fires(table) || (table.is_tree() && catalog.with_descendants(table.id).iter().any(fires)),
+    };
+    *known = Some((catalog.clone(), has_triggers));
     has_triggers.then_some(Operation { table, event, assigned: &[] })
 }
 
@@ -222,7 +244,13 @@ async fn write_lines(copy: &Copy, batch: &Batch, texts: &Texts, cx: &mut Cx<'_>)
 }
 
 /// Writes a batch of lines. Returns the number of rows.
-async fn write(copy: &Copy, batch: Batch, texts: &Texts, cx: &mut Cx<'_>) -> Result<u64> {
+async fn write(
+    copy: &Copy,
+    triggers: &mut KnownTriggers,
+    batch: Batch,
+    texts: &Texts,
+    cx: &mut Cx<'_>,
+) -> Result<u64> {
     let CopyWhat::From { table, row, checks, filter, .. } = &copy.what else { return Ok(0) };
     if batch.is_empty() {
         return Ok(0);
@@ -235,7 +263,7 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, cx: &mut Cx<'_>) -> Res
         matches!(column.generated, catalog::Generated::Stored { .. })
             && value.volatility() == datum::volatility::Volatility::Volatile
     });
-    if repeats_default || triggered(copy, cx).is_some() || exprs.any(sql_eval::Expr::may_write) {
+    if repeats_default || triggered(copy, triggers, cx).is_some() || exprs.any(sql_eval::Expr::may_write) {
         return boxed(write_lines(copy, &batch, texts, cx)).await;
     }
     let at_line = |error: Error, i: usize| {
@@ -244,10 +272,18 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, cx: &mut Cx<'_>) -> Res
         error.fields_mut().context.get_or_insert(format!("COPY {}, line {line}", table.name));
         error
     };
-    let writer = RowWriter::new(table, cx)?;
+    let writer = RowWriter::new(table, cx)?.leaving_triggers();
     let made = make_rows(&batch, row, checks, &writer, cx).await;
     let rows = match made {
+        // A partition has got a trigger before the batch locked it (K16).
+        Ok(_) if triggered(copy, triggers, cx).is_some() => {
+            return boxed(write_lines(copy, &batch, texts, cx)).await;
+        }
         Ok(rows) => rows,
+        // The wait for a partition has failed.
+        Err(error) if is_retryable(&error) || error.code() == sqlstate::LOCK_NOT_AVAILABLE => {
+            return Err(error);
+        }
         // An earlier line may have a duplicate key, or WHERE may exclude the bad line.
         Err(error) if is_about_row(&error) => {
             return boxed(write_lines(copy, &batch, texts, cx)).await;

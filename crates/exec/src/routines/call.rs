@@ -104,7 +104,8 @@ fn check_tables_in_use(cx: &mut Cx<'_>) -> Result<()> {
     };
     let used = query.depends_on.iter().map(|(id, _)| *id).collect();
     for table in &exec_operators::dml::changed::with_descendants(used, before) {
-        if now.table_by_id(table.id).map(shape) != Some(shape(table)) {
+        // Other transactions can change the partitions that the query has not locked.
+        if cx.tx.has_changed(table.id) && now.table_by_id(table.id).map(shape) != Some(shape(table)) {
             let message = format!(
                 "cannot alter table \"{}\" because it is being used by active queries in this session",
                 table.name

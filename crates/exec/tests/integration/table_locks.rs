@@ -1,4 +1,4 @@
-//! Barriers of table locks (K5, K6), locks during a replay (K7), and the tables of a cascade (K15).
+//! Barriers of table locks (K5, K6), locks during a replay (K7), the tables of a cascade (K15), and late locks (K16).
 //!
 //! The gateways here cannot reach each other. So no gate is closed, and each takes the others for dead: only the
 //! barriers are left.
@@ -145,4 +145,35 @@ async fn k15_a_cascade_waits_before_its_statement_begins_and_sees_the_new_index(
     assert!(is_right(&outcome), "{outcome:?}");
     let _planted = plant(Bug::LockOnlyNamedTables);
     assert!(!is_right(&cascades_beside_a_new_index().await));
+}
+
+/// Inserts a row while another session indexes its partition. Returns the answers, and the rows that the index has.
+async fn inserts_beside_a_new_index() -> (String, String) {
+    let world = World::new().await;
+    let (mut builder, mut writer) = (world.client().await, world.client().await);
+    builder
+        .run(
+            "CREATE TABLE event (day int, k int) PARTITION BY LIST (day);
+             CREATE TABLE event1 PARTITION OF event FOR VALUES IN (1)",
+        )
+        .await;
+    writer.run("SET isolation_levels = 'postgresql'; SET transaction_replay = off").await;
+    writer.run("BEGIN ISOLATION LEVEL READ COMMITTED").await;
+    builder.run("BEGIN; LOCK TABLE event1; CREATE INDEX ON event1 (k)").await;
+    let built = async {
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        builder.run("COMMIT").await
+    };
+    let inserting = writer.run("INSERT INTO event SELECT n, n FROM generate_series(1, 1) n");
+    let (inserted, built) = tokio::join!(inserting, built);
+    let answers = built + &inserted + &writer.run("COMMIT").await;
+    (answers, writer.one("SET enable_seqscan = off; SELECT count(*) FROM event1 WHERE k = 1").await)
+}
+
+#[tokio::test(start_paused = true)]
+async fn k16_a_row_that_has_waited_for_its_partition_gets_into_the_new_index() {
+    let (answers, indexed) = inserts_beside_a_new_index().await;
+    assert!(!answers.contains("ERROR") && indexed == "1", "{answers} {indexed}");
+    let _planted = plant(Bug::PartitionAsBound);
+    assert_eq!(inserts_beside_a_new_index().await.1, "0");
 }

@@ -1,6 +1,8 @@
 //! Table locks in the life of a session: the weak locks of each statement, and what a commit and a replay do with
 //! all locks.
 
+use std::sync::atomic::Ordering;
+
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::conflict::serialization_failure;
@@ -72,7 +74,11 @@ impl Session {
         };
         if let Some(tx) = &mut self.tx {
             tx.add_table_reads(&roles);
-            tx.add_statement_reads(bound.plan(), reached);
+            match (bound.plan(), bound.weak_locks.get()) {
+                (Some(query), _) => tx.add_statement_reads(query, reached),
+                (None, Some(weak)) if !reached.is_empty() => tx.add_copy_reads(weak),
+                (None, _) => {}
+            }
         }
     }
 
@@ -98,6 +104,9 @@ impl Session {
         let weak = bound.weak_locks.get_or_init(|| match (&bound.statement, bound.plan()) {
             (_, Some(query)) => WeakLocks::of_query(query, &tx.catalog, owner),
             (Some(Statement::Copy(copy)), _) => match &copy.what {
+                CopyWhat::From { table, .. } if self.shared.is_subscription.load(Ordering::Relaxed) => {
+                    WeakLocks::of_replica(table, &tx.catalog, owner)
+                }
                 CopyWhat::From { table, .. } => WeakLocks::of_copy(table, &tx.catalog, owner),
                 CopyWhat::To(_) => WeakLocks::default(),
             },

@@ -242,7 +242,7 @@ impl Session {
     /// Before a statement runs in a transaction with online changes, or with locks that it may suspend.
     pub(in crate::session) async fn use_rows_of(&mut self, bound: &Bound) -> Result<()> {
         let Some(weak) = bound.weak_locks.get() else { return Ok(()) };
-        let tables: Vec<_> = weak.tables().collect();
+        let tables = weak.tables(&self.parts()?.0.catalog);
         self.resume_locks().await?;
         self.partner()?.use_rows(&tables, "A statement uses its rows after a change of its schema.").await
     }
