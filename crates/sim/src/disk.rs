@@ -226,6 +226,14 @@ struct Slow {
     tear: Arc<Mutex<Option<u64>>>,
 }
 
+/// The data on a disk as its node sees them.
+///
+/// # Errors
+/// If the disk is broken.
+pub fn snapshot_with_blocks(data: &MemEngine) -> storage::Result<Arc<dyn Snapshot>> {
+    storage::IntentBlocks::open(Arc::new(data.clone()), None)?.snapshot()
+}
+
 fn begins_installation(op: Op<'_>) -> bool {
     let Op::Put { space: Space::Local, key, .. } = op else { return false };
     keys::decode_range_state_key(key)

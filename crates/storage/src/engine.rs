@@ -107,7 +107,7 @@ pub trait Engine: Send + Sync + 'static {
     }
 
     /// [`Engine::write_reserved`] without a sync, for a thread that must not wait. Writes nothing and returns `false`
-    /// during a write stall: the engine delays writes until flushes or compactions have caught up.
+    /// if it would wait, as in a write stall: the engine delays writes until flushes or compactions have caught up.
     fn write_unless_stalled(&self, batch: &WriteBatch) -> Result<bool> {
         self.write_reserved(batch, false).map(|()| true)
     }

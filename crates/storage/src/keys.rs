@@ -8,6 +8,7 @@
 //!         03 user-key                               mark: this key has an intent
 //!         04 range-id(8) number(8)                  piece of a snapshot that is being received
 //!         05 user-key range-id(8) timestamp(12)     outcome of a merge under its anchor
+//!         06 number(8)                              block of intents; it belongs to the node, and to no range
 //! Log     00 kind(1) …                              state of the node
 //!         01 range-id(8) kind(1)                    Raft state: vote, committed, purged
 //!         01 range-id(8) ff index(8)                log entry
@@ -196,9 +197,10 @@ pub fn mvcc_span(span: &Span) -> (Vec<u8>, Vec<u8>) {
 
 const BY_RANGE: u8 = 0x01;
 const RECORD: u8 = 0x02;
-const INTENT_MARK: u8 = 0x03;
+pub(crate) const INTENT_MARK: u8 = 0x03;
 const STAGED: u8 = 0x04;
 const MERGE: u8 = 0x05;
+const INTENT_BLOCK: u8 = 0x06;
 
 /// State of a range, one value each, in [`Space::Local`](crate::Space::Local). The numbers are on disk and must not
 /// change.
@@ -296,6 +298,24 @@ pub fn staged_span(range: RangeId) -> (Vec<u8>, Vec<u8>) {
 /// The span of the staged pieces of all ranges.
 pub fn all_staged_span() -> (Vec<u8>, Vec<u8>) {
     (vec![STAGED], vec![STAGED + 1])
+}
+
+/// The key of a [block of intents](crate::intent_blocks). Since cluster version 8.
+pub fn intent_block_key(number: u64) -> Vec<u8> {
+    let mut out = vec![INTENT_BLOCK];
+    put_u64(&mut out, number);
+    out
+}
+
+/// The span of all blocks of intents.
+pub fn intent_blocks_span() -> (Vec<u8>, Vec<u8>) {
+    (vec![INTENT_BLOCK], vec![INTENT_BLOCK + 1])
+}
+
+/// The number in a key of [`intent_blocks_span`].
+pub fn decode_intent_block_key(mut encoded: &[u8]) -> Result<u64> {
+    take_u8(&mut encoded)?;
+    take_u64(&mut encoded)
 }
 
 /// The key of a transaction record, which is stored under its anchor key.

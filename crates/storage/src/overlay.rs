@@ -24,6 +24,7 @@ use crate::batch::{Op, WriteBatch};
 use crate::engine::{Cursor, CursorOptions, Snapshot, Space};
 use crate::error::Result;
 use crate::mem::MapCursor;
+use crate::merge::{Layer, MergeCursor};
 
 type Slot = (u64, Option<Bytes>);
 type Map = OrdMap<Bytes, Slot>;
@@ -111,131 +112,32 @@ impl Snapshot for Overlay {
         }
         let over = MapCursor::new(map.clone(), &options);
         let base = self.base.cursor(space, options)?;
-        Ok(Box::new(MergeCursor { base, over, forward: true, on: On::Nothing }))
+        Ok(Box::new(MergeCursor::new(base, over)))
     }
 }
 
-/// Merges two ordered sequences. An entry of `over` hides the same key in `base`, or marks it as deleted.
-struct MergeCursor {
-    base: Box<dyn Cursor>,
-    over: MapCursor<Slot>,
-    forward: bool,
-    on: On,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum On {
-    Nothing,
-    Base,
-    Over,
-}
-
-impl MergeCursor {
-    /// Chooses the current entry. Both cursors are at or beyond the wanted position, in the direction of movement.
-    fn settle(&mut self) -> Result<bool> {
-        loop {
-            let order = match (self.base.valid(), self.over.entry()) {
-                (false, None) => {
-                    self.on = On::Nothing;
-                    return Ok(false);
-                }
-                (true, None) => std::cmp::Ordering::Less,
-                (false, Some(_)) => std::cmp::Ordering::Greater,
-                (true, Some((key, _))) => {
-                    let order = self.base.key().cmp(&key[..]);
-                    if self.forward { order } else { order.reverse() }
-                }
-            };
-            if order.is_lt() {
-                self.on = On::Base;
-                return Ok(true);
-            }
-            if order.is_eq() {
-                if self.forward {
-                    self.base.next()?
-                } else {
-                    self.base.prev()?
-                };
-            }
-            if matches!(self.over.entry(), Some((_, (_, Some(_))))) {
-                self.on = On::Over;
-                return Ok(true);
-            }
-            self.over.step(self.forward);
-        }
+impl Layer for MapCursor<Slot> {
+    fn move_to_key(&mut self, key: &[u8]) {
+        self.seek(key);
     }
 
-    fn step(&mut self, forward: bool) -> Result<bool> {
-        if forward != self.forward {
-            let key = self.key().to_vec();
-            // Seek with both cursors: the hidden one is on the wrong side.
-            if !forward {
-                return self.seek_before(&key);
-            }
-            self.seek(&key)?;
-        }
-        match self.on {
-            On::Base if forward => self.base.next()?,
-            On::Base => self.base.prev()?,
-            On::Over => self.over.step(forward),
-            On::Nothing => return Ok(false),
-        };
-        self.settle()
-    }
-}
-
-impl Cursor for MergeCursor {
-    fn seek(&mut self, key: &[u8]) -> Result<bool> {
-        self.forward = true;
-        self.base.seek(key)?;
-        self.over.seek(key);
-        self.settle()
+    fn move_before(&mut self, key: Option<&[u8]>) {
+        self.seek_before(key);
     }
 
-    fn seek_before(&mut self, key: &[u8]) -> Result<bool> {
-        self.forward = false;
-        self.base.seek_before(key)?;
-        self.over.seek_before(Some(key));
-        self.settle()
+    fn advance(&mut self, forward: bool) {
+        self.step(forward);
     }
 
-    fn seek_to_first(&mut self) -> Result<bool> {
-        self.forward = true;
-        self.base.seek_to_first()?;
-        self.over.seek(&[]);
-        self.settle()
+    fn current_key(&self) -> Option<&[u8]> {
+        self.entry().map(|(key, _)| &key[..])
     }
 
-    fn seek_to_last(&mut self) -> Result<bool> {
-        self.forward = false;
-        self.base.seek_to_last()?;
-        self.over.seek_before(None);
-        self.settle()
+    fn load_value(&mut self) -> bool {
+        matches!(self.entry(), Some((_, (_, Some(_)))))
     }
 
-    fn next(&mut self) -> Result<bool> {
-        self.step(true)
-    }
-
-    fn prev(&mut self) -> Result<bool> {
-        self.step(false)
-    }
-
-    fn valid(&self) -> bool {
-        self.on != On::Nothing
-    }
-
-    fn key(&self) -> &[u8] {
-        match (self.on, self.over.entry()) {
-            (On::Over, Some((key, _))) => key,
-            _ => self.base.key(),
-        }
-    }
-
-    fn value(&self) -> &[u8] {
-        match (self.on, self.over.entry()) {
-            (On::Over, Some((_, (_, Some(value))))) => value,
-            _ => self.base.value(),
-        }
+    fn loaded_value(&self) -> &[u8] {
+        self.entry().and_then(|(_, (_, value))| value.as_deref()).unwrap_or_default()
     }
 }

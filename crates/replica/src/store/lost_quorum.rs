@@ -4,6 +4,7 @@
 //! never take part again, and if all surviving nodes follow one plan. The caller ensures both.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Env;
@@ -13,7 +14,7 @@ use proto::wire::Durable as _;
 use proto::wire::replication::{Applied, LogId, Vote};
 use serde::{Deserialize, Serialize};
 use storage::keys::{self, RaftState, RangeState};
-use storage::{Engines, Space, WriteBatch};
+use storage::{Engines, IntentBlocks, Space, WriteBatch};
 
 use super::{OpenError, Store, descriptors, quarantine, removal};
 use crate::missing_spans;
@@ -100,6 +101,8 @@ impl Store {
 /// # Errors
 /// If an engine fails, or a replica to keep does not exist.
 pub async fn carry_out(env: &Env, engines: &Engines, node: NodeId, orders: &Orders) -> Result<(), OpenError> {
+    let engines =
+        &Engines { data: Arc::new(IntentBlocks::open(engines.data.clone(), None)?), ..engines.clone() };
     let opened = engines.clone();
     env.run_blocking(move || recover_snapshots(&*opened.data).and_then(|()| removal::resume(&opened)))
         .await?;

@@ -27,7 +27,7 @@ use replica::{PendingWrites, Ranges, Store};
 use router::Router;
 use rpc::{Network, NodeEntry};
 use security::Pending;
-use storage::{Engines, Health};
+use storage::{BlockLimits, Engines, Health, IntentBlocks};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -440,6 +440,10 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let evaluators = Ranges::new(clock.clone(), settings);
         let waits = evaluators.waits().clone();
         let log_bytes_max = self.config.log_bytes_max;
+        let cache_bytes = self.engines.data.stats().block_cache_bytes_max;
+        // From here on nothing may use the inner engine, which does not show the intents in blocks.
+        let limits = BlockLimits::new(peers.network().version().clone(), cache_bytes, &self.metrics);
+        self.engines.data = Arc::new(IntentBlocks::open(self.engines.data.clone(), Some(limits))?);
         let store = Store::open(replica::Parts {
             env: self.env.child(),
             node: identity.node,
@@ -458,7 +462,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 snapshot_bytes_per_second: self.config.rebalance_rate,
                 version: peers.network().version().clone(),
                 size_check_interval: self.config.range_limits.size_check_interval,
-                ..replica::Config::for_block_cache(self.engines.data.stats().block_cache_bytes_max)
+                ..replica::Config::for_block_cache(cache_bytes)
             },
             metrics: self.metrics.clone(),
             bugs: replica::Bugs::default(),

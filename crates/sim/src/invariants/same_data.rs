@@ -9,7 +9,7 @@ use proto::RangeDescriptor;
 use storage::keys::{self, RangeState};
 use storage::mvcc::decode_version;
 use storage::sorted::Sorted;
-use storage::{CursorOptions, Engine, Op, Snapshot, Space};
+use storage::{CursorOptions, Op, Snapshot, Space};
 
 use super::Disks;
 
@@ -50,7 +50,7 @@ fn compare(disks: &Disks<'_>, ignored: &BTreeSet<TxnId>) -> Result<(), String> {
     for (node, data) in disks {
         let failed = |error: &dyn std::fmt::Display| format!("{node}: {error}");
         // A broken disk is checked later, when it works again.
-        let Ok(snapshot) = data.snapshot() else { continue };
+        let Ok(snapshot) = crate::disk::snapshot_with_blocks(data) else { continue };
         for range in replica::descriptors(*data).map_err(|e| failed(&e))? {
             let applied = keys::range_state_key(range.id, RangeState::Applied);
             let Some(applied) = snapshot.get(Space::Local, &applied).map_err(|e| failed(&e))? else {

@@ -6,10 +6,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use base::{Key, RangeId, Span, Timestamp};
-use storage::{Engine as _, Reader};
+use storage::Reader;
 
 use super::prober::PAUSE;
 use crate::cluster::Cluster;
+use crate::disk::snapshot_with_blocks;
 use crate::faults::Fault;
 use crate::net::Host;
 use crate::process::Process;
@@ -123,7 +124,7 @@ impl<'c> Driver<'c> {
     /// Whether a node has an intent of its own on its disk.
     fn has_intent(&self, node: Host) -> Option<bool> {
         let id = self.cluster.store(node)?.node();
-        let mut reader = Reader::new(self.cluster.disk(node).data.snapshot().ok()?);
+        let mut reader = Reader::new(snapshot_with_blocks(&self.cluster.disk(node).data).ok()?);
         for key in reader.keys_with_intents(&Span::all(), usize::MAX).ok()? {
             let intent = reader.history(key.as_bytes(), Timestamp::MAX).ok()?.intent;
             if intent.is_some_and(|intent| intent.txn.coordinator == id) {

@@ -1,4 +1,5 @@
-//! Tests of the engine in memory and of the cache.
+//! Tests of the engine in memory and of the engines that wrap another one.
 
 mod head_cache;
+mod intent_blocks;
 mod mem_engine;
