@@ -106,7 +106,7 @@ impl Service {
         let latest = match collection.list().await.or_job_error()?.latest() {
             Some(latest) => match collection.layer(latest).await {
                 // With a new key, the job could not check this backup.
-                failed @ Err(backup_files::Error::Store(_)) => Some(failed.or_job_error()?),
+                Err(error @ backup_files::Error::Store(_)) => return Err(error).or_job_error(),
                 // A damaged backup, or one with another passphrase, must not prevent a new one.
                 layer => layer.ok(),
             },

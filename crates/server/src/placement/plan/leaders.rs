@@ -175,7 +175,7 @@ impl Draft<'_> {
         let mut movable: BTreeMap<(NodeId, NodeId), VecDeque<RangeId>> = BTreeMap::new();
         if led.values().any(|count| is_uneven(*count, least)) {
             let can_move = |range: &RangeView| {
-                !range.is_busy() && !range.moved_recently && !is_planner(range) && range.group.is_none()
+                !range.is_busy() && !must_stay(range) && !is_planner(range) && range.group.is_none()
             };
             for (id, range) in self.free_ranges().filter(|(_, range)| can_move(range)) {
                 for to in range.voters.iter().filter(|to| self.may_lead(range, **to)) {
