@@ -22,7 +22,8 @@ use super::chunks::Chunks;
 use super::cte::piece;
 use super::groups::{Groups, Input};
 use super::key_filters::{have_no_effect, key_column};
-use super::pipeline::colocated::{Colocation, GroupBy};
+use super::pipeline::colocated::{Answer, GroupBy};
+use super::pipeline::colocation::Colocation;
 use super::shard_join::ShardJoin;
 use super::subquery_cache::hashed_scan;
 use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row, pipeline};
@@ -104,10 +105,10 @@ impl Aggregate<'_> {
         Ok(None)
     }
 
-    /// The groups, if the leaseholders of shards can run the joins of the input, and aggregate their rows.
+    /// The groups, if the leaseholders of shards can run the input, and aggregate its rows.
     async fn join_in_shards(&mut self, colocation: Colocation, cx: &mut Cx<'_>) -> Result<Option<Groups>> {
         let group_by = GroupBy { keys: self.group_by, calls: self.aggregates };
-        let join = ShardJoin::begin(self.input, &colocation, Some(group_by), cx).await?;
+        let join = ShardJoin::begin(self.input, &colocation, Answer::States(group_by), cx).await?;
         let Some(mut join) = join else { return Ok(None) };
         cx.note_in_scan(self.plan);
         let mut groups = Groups::new(self.group_by.len(), self.aggregates, Input::States, cx);
@@ -124,7 +125,7 @@ impl Aggregate<'_> {
         if is_plain
             && self.chunks.is_none()
             && self.presorted.is_empty()
-            && let Some(colocation) = Colocation::of_joins(self.input)
+            && let Some(colocation) = Colocation::of_input(self.input)
             && let Some(groups) = Box::pin(self.join_in_shards(colocation, cx)).await?
         {
             return Ok(vec![(all, groups)]);
@@ -362,9 +363,10 @@ impl<'p> PushedAggregate<'p> {
     async fn run(self, key_width: usize, aggregates: &[AggregateCall], cx: &mut Cx<'_>) -> Result<Groups> {
         let mut groups = Groups::new(key_width, aggregates, Input::States, cx);
         let Program { layout, filter, .. } = &*self.program;
-        let spans = cx
+        let mut spans = cx
             .waiting(|cx| exec_state::bounds::spans(layout, self.bounds, filter.as_ref(), &cx.eval()))
             .await?;
+        spans.retain(|span| super::shards::is_read(&span.start, cx));
         cx.counters().scanned(self.target, u64::from(!spans.is_empty()), 0);
         let (mut spans, mut window) = (spans.into_iter(), Window::default());
         while let Some(span) = spans.next() {

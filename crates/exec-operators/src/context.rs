@@ -68,7 +68,7 @@ pub struct StatementState {
     pub(crate) reruns: super::recheck::Reruns,
     /// Set while a plan with a way out is tried.
     pub trial: Option<Box<super::way_out::Trial>>,
-    /// Set while a colocated join runs at the gateway: its scans read only these shards.
+    /// Set while a plan for shards runs at the gateway: its scans leave out all other shards.
     pub only_shards: Option<Arc<BTreeSet<u16>>>,
 }
 
@@ -129,7 +129,7 @@ pub struct Profile {
     pub(crate) removed_by_top: u64,
     /// It has run as a part of the program of a scan.
     pub(crate) is_in_scan: bool,
-    /// The shards whose leaseholders have run this join.
+    /// The shards whose leaseholders have run this join, window or aggregation.
     pub(crate) joined_shards: u64,
 }
 

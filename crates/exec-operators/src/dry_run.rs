@@ -16,7 +16,7 @@ use exec_state::table_usage::TableUsage;
 use sql::plan::{ApplyKind, Pace, Plan, PlanKind};
 use sql_eval::Expr;
 
-use super::pipeline::colocated::Colocation;
+use super::pipeline::colocation::Colocation;
 use super::subquery_batch::Feed;
 use super::{Calls, Cx, StatementState, build};
 
@@ -228,7 +228,7 @@ fn is_chain<'p>(plan: &'p Plan, found: &mut Vec<&'p Plan>) -> bool {
         // The others lock what their inputs read, so they would ask again.
         _ if has_effects(plan) => return false,
         // Its leaseholders read its inputs.
-        PlanKind::HashJoin { .. } if Colocation::of_joins(plan).is_some() => return false,
+        _ if Colocation::of_rows(plan).is_some() => return false,
         _ => plan.inputs(),
     };
     sql::with_stack(|| match inputs.len() {

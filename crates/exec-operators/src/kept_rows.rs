@@ -110,6 +110,17 @@ impl KeptRows {
         Ok(rows.row(at))
     }
 
+    /// The same, if that needs no read of the file.
+    #[inline]
+    pub(crate) fn in_memory<'a>(&'a self, at: usize, cache: &'a PageCache) -> Option<&'a [Datum]> {
+        if let Some(in_tail) = at.checked_sub(self.len - self.tail.len()) {
+            return (at < self.len).then(|| self.tail.row(in_tail));
+        }
+        let (first, rows) =
+            cache.0.iter().find(|(first, rows)| (*first..first + rows.len()).contains(&at))?;
+        Some(rows.row(at - first))
+    }
+
     /// Reads at most `max` rows from row `from` on, forward or backward. Returns only rows of one page.
     pub async fn read(
         &self,

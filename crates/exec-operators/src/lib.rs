@@ -197,7 +197,7 @@ fn build_node<'p>(plan: &'p Plan, top: &'p Plan) -> BoxOperator<'p> {
                 right_keys,
                 residual.as_ref(),
             );
-            shard_join::around(plan, pacing::join(plan, left, *kind, join))
+            pacing::join(plan, left, *kind, join)
         }
         PlanKind::LookupJoin { left, right, kind, keys, residual } => {
             let lookup = lookup_join::Lookup { right, kind: *kind, keys, residual: residual.as_ref() };
@@ -233,7 +233,10 @@ fn build_node<'p>(plan: &'p Plan, top: &'p Plan) -> BoxOperator<'p> {
             Box::new(crate::dml::delete::Delete::new(table, input, returning))
         }
     };
-    let operator = if plan.pace == Pace::Pure { operator } else { pacing::around(plan, operator) };
+    let operator = match plan.pace {
+        Pace::Pure => shard_join::around(plan, operator),
+        _ => pacing::around(plan, operator),
+    };
     Box::new(context::Monitor::new(plan, operator))
 }
 

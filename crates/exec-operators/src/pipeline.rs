@@ -6,8 +6,11 @@
 //! The first node that does not fit runs the pipeline as its input. See docs/internals/execution.md.
 
 pub(crate) mod colocated;
+pub(crate) mod colocation;
 mod heavy;
 mod pages;
+mod sent_table;
+mod stages;
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! [`ShardJoin`]: runs joins on distribution columns at the leaseholders of the shards.
+//! [`ShardJoin`]: runs joins, windows and groups by distribution columns at the leaseholders of the shards.
 //!
 //! A leaseholder answers for a whole shard, or refuses it. The ordinary operators of the plan then run once, over the
 //! refused shards. So they alone deal with own writes, intents, errors and temporary files.
@@ -15,30 +15,41 @@ use proto::{BatchAnswer, BatchPage, ScanRows};
 use sql::plan::Plan;
 use sql_eval::grouping::Grouping;
 use sql_eval::join::ColumnFilter;
-use sql_eval::program::JoinCounts;
+use sql_eval::program::{JoinCounts, Output};
 
 use super::ahead::is_limited;
 use super::dry_run::stopped;
 use super::pipeline::Offer;
-use super::pipeline::colocated::{ColocatedPlan, Colocation, GroupBy};
+use super::pipeline::colocated::{Answer, ColocatedPlan, GroupBy};
+use super::pipeline::colocation::Colocation;
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, eval_into};
 
 /// The fewest and the most shards of one batch, unless the programs are large.
 const BATCH_SHARDS: (usize, usize) = (8, 128);
 /// About the most bytes of the programs of one batch.
 const CODE_BYTES_MAX: usize = 1 << 20;
+/// A stage has all rows of a shard, so it may use `work_mem` this many times.
+const STAGE_MEMORY: u64 = 4;
+/// An answer may exceed [`OUTPUT_BYTES_MAX`] so many times, if the gateway would otherwise fetch at least as much.
+const LARGE_ANSWER: f64 = 16.0;
+/// That is assumed of a join whose answer is at most so many times the size of its hash tables.
+const ANSWER_TO_TABLES: f64 = 4.0;
+/// A leaseholder allows an answer this part of its memory.
+const ANSWER_PART: f64 = 8.0;
+/// A batch leaves room for shards that are so many times as large as estimated.
+const MARGIN: f64 = 2.0;
 
 base::threshold! {
     /// The estimated rows that a batch of colocated joins reads. If one shard has more, the gateway joins.
     READ_ROWS_MAX: u32 = 400_000, Count "pushdown.colocated_read_rows", drawn 256..=8192;
     /// The gateway joins if the rows that a colocated join returns for one shard are estimated to be larger. They would
-    /// cost as much as its inputs.
+    /// cost as much as its inputs. Windows, groups and joins with large hash tables may return 16 times as much.
     OUTPUT_BYTES_MAX: u32 = 128 << 10, Bytes "pushdown.colocated_output_bytes", drawn 1024..=(64 << 10);
 }
 
-/// The operator of a hash join, whose ordinary operator is `rows`.
+/// The operator of a node that may run in the shards, and whose ordinary operator is `rows`.
 pub(super) fn around<'p>(plan: &'p Plan, rows: BoxOperator<'p>) -> BoxOperator<'p> {
-    match Colocation::of_joins(plan) {
+    match Colocation::of_rows(plan) {
         Some(colocation) => Box::new(ColocatedRows { plan, colocation: Some(colocation), join: None, rows }),
         None => rows,
     }
@@ -54,9 +65,10 @@ struct ColocatedRows<'p> {
 
 impl ColocatedRows<'_> {
     async fn start(&mut self, cx: &mut Cx<'_>) -> Result<()> {
-        // Below a LIMIT, the ordinary join stops reading early.
-        if let Some(colocation) = self.colocation.take().filter(|_| !is_limited(cx)) {
-            self.join = ShardJoin::begin(self.plan, &colocation, None, cx).await?;
+        let Some(colocation) = self.colocation.take() else { return Ok(()) };
+        // Below a LIMIT, the ordinary operators may stop reading early.
+        if !is_limited(cx) || colocation.stages.is_some_and(|stages| !stages.stops_early) {
+            self.join = ShardJoin::begin(self.plan, &colocation, Answer::Rows, cx).await?;
         }
         Ok(())
     }
@@ -85,52 +97,64 @@ impl Operator for ColocatedRows<'_> {
     }
 }
 
-/// Joins under way. With a GROUP BY they give partial states, and otherwise rows.
+/// A plan under way in the shards. With a GROUP BY it gives partial states, and otherwise rows.
 pub(super) struct ShardJoin<'p> {
-    plan: ColocatedPlan,
+    plan: ColocatedPlan<'p>,
     group_by: Option<GroupBy<'p>>,
     /// The shards that are still to be asked, and how many of them go into one batch.
     waiting: VecDeque<u16>,
     batch_shards: usize,
+    /// The memory of one shard at its leaseholder.
+    byte_limit: u64,
     refused: Arc<BTreeSet<u16>>,
     /// What is left of the last answers.
     batches: VecDeque<Batch>,
     memory: Reservation,
+    _sent_tables: Reservation,
     took: Duration,
 }
 
 impl<'p> ShardJoin<'p> {
     /// `None` if the leaseholders cannot run the plan, or would probably refuse it.
     pub async fn begin(
-        joins: &Plan,
+        top: &'p Plan,
         colocation: &Colocation,
-        group_by: Option<GroupBy<'p>>,
+        answer: Answer<'p>,
         cx: &mut Cx<'_>,
     ) -> Result<Option<ShardJoin<'p>>> {
         if cx.state.only_shards.is_some() {
             return Ok(None);
         }
-        let Some(plan) = ColocatedPlan::of(joins, group_by, cx).await? else { return Ok(None) };
+        let (group_by, returned) = match &answer {
+            Answer::Rows => (None, top.rows * top.columns.len() as f64),
+            Answer::States(group_by) => (Some(*group_by), 0.0),
+            Answer::First(_) => (None, 0.0),
+        };
+        let Some(mut plan) = ColocatedPlan::of(top, answer, cx).await? else { return Ok(None) };
         let shards = plan.shards();
-        let Some(first) = shards.first() else { return Ok(None) };
-        let shard_bytes = |values: f64| values * size_of::<Datum>() as f64 / shards.len() as f64;
-        let returned = if group_by.is_some() { 0.0 } else { joins.rows * joins.columns.len() as f64 };
-        let by_rows = (f64::from(READ_ROWS_MAX.get()) * shards.len() as f64 / colocation.read_rows) as usize;
-        let by_code = CODE_BYTES_MAX / plan.in_shard(*first).scans.to_bytes().len();
-        if by_rows.min(by_code) == 0
-            || shard_bytes(colocation.built_values) > cx.state.work_mem as f64
-            || shard_bytes(returned) > f64::from(OUTPUT_BYTES_MAX.get())
-        {
+        let Some(&first) = shards.first() else { return Ok(None) };
+        let work_mem = cx.state.work_mem;
+        let Some(by_size) = batch_shards(colocation, returned, (shards.len(), plan.is_far), work_mem) else {
             return Ok(None);
-        }
+        };
         if cx.state.dry_run.is_some() {
             return Err(stopped());
+        }
+        let mut sent_tables = cx.state.memory.reservation();
+        if !plan.read_sent_tables(&mut sent_tables, cx).await? {
+            return Ok(None);
+        }
+        let by_code = CODE_BYTES_MAX / Output::Colocated(Arc::new(plan.in_shard(first))).to_bytes().len();
+        if by_code == 0 {
+            return Ok(None);
         }
         Ok(Some(ShardJoin {
             plan,
             group_by,
             waiting: shards.into(),
-            batch_shards: by_rows.clamp(BATCH_SHARDS.0, BATCH_SHARDS.1).min(by_code),
+            batch_shards: by_size.min(by_code),
+            byte_limit: work_mem.saturating_mul(if colocation.held_values > 0.0 { STAGE_MEMORY } else { 1 }),
+            _sent_tables: sent_tables,
             refused: Arc::default(),
             batches: VecDeque::new(),
             memory: cx.state.memory.reservation(),
@@ -138,7 +162,7 @@ impl<'p> ShardJoin<'p> {
         }))
     }
 
-    /// `ordinary` is the operator of the same joins, which nothing else reads.
+    /// `ordinary` is the operator of the same plan, which nothing else reads.
     pub async fn next(&mut self, ordinary: &mut BoxOperator<'_>, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         loop {
             cx.yield_point().await?;
@@ -168,8 +192,8 @@ impl<'p> ShardJoin<'p> {
         let count = self.waiting.len().min(self.batch_shards);
         let shards: Vec<u16> = self.waiting.drain(..count).collect();
         let joins: Vec<_> = shards.iter().map(|shard| Arc::new(self.plan.in_shard(*shard))).collect();
-        let (sent, work_mem) = (cx.node.env.clock().monotonic(), cx.state.work_mem);
-        let answers = cx.tx.txn.join_colocated(&joins, work_mem).await;
+        let sent = cx.node.env.clock().monotonic();
+        let answers = cx.tx.txn.join_colocated(&joins, self.byte_limit).await;
         self.took += cx.node.env.clock().monotonic().saturating_sub(sent);
         let refused = Arc::make_mut(&mut self.refused);
         let mut has_progress = false;
@@ -200,6 +224,29 @@ impl<'p> ShardJoin<'p> {
         }
         Ok(())
     }
+}
+
+/// How many shards fit one batch, if all of them return so many values. `None` if they are too large.
+fn batch_shards(
+    colocation: &Colocation,
+    returned_values: f64,
+    (shards, is_far): (usize, bool),
+    work_mem: u64,
+) -> Option<usize> {
+    let shard_bytes = |values: f64| values * size_of::<Datum>() as f64 / shards as f64;
+    let (built, held) = (shard_bytes(colocation.built_values), shard_bytes(colocation.held_values));
+    let mut returned = shard_bytes(returned_values);
+    let saves_rows = colocation.stages.is_some() || (is_far && returned <= built * ANSWER_TO_TABLES);
+    let returned_max = f64::from(OUTPUT_BYTES_MAX.get()) * if saves_rows { LARGE_ANSWER } else { 1.0 };
+    if colocation.stages.is_some_and(|stages| stages.is_filtered) {
+        returned = returned.min(returned_max / 4.0);
+    }
+    let by_rows = (f64::from(READ_ROWS_MAX.get()) * shards as f64 / colocation.read_rows) as usize;
+    let needed = MARGIN * (built + held).max(returned * ANSWER_PART);
+    let by_memory = (txn::JOIN_BYTES_MAX.get() as f64 / needed) as usize;
+    let fits = built <= work_mem as f64 && held <= work_mem as f64 * STAGE_MEMORY as f64;
+    (by_rows > 0 && fits && returned <= returned_max)
+        .then(|| by_rows.clamp(BATCH_SHARDS.0, BATCH_SHARDS.1).min(by_memory.max(1)))
 }
 
 /// What a leaseholder would have made of these joined rows.

@@ -52,9 +52,12 @@ pub(super) fn scattered(shard: u16) -> u16 {
     shard.reverse_bits()
 }
 
-/// Whether scans read the shard of this key now. See [`super::StatementState::only_shards`].
+/// Whether scans read this key now. See [`super::StatementState::only_shards`].
 pub(super) fn is_read(key: &Key, cx: &Cx<'_>) -> bool {
-    cx.state.only_shards.as_ref().is_none_or(|shards| shards.contains(&shard_of(key)))
+    cx.state.only_shards.as_ref().is_none_or(|shards| match Place::of(key.as_bytes()) {
+        Some((Place::Shard(_, shard), _)) => shards.contains(&shard),
+        _ => true,
+    })
 }
 
 /// If the first page of `span` is not in memory, reads ahead for it and for the `later` spans.

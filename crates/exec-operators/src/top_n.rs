@@ -12,11 +12,14 @@ use datum::error::sqlstate;
 use sql::effects::volatile;
 use sql::plan::{Pace, Plan, PlanKind, SortKey, TOP_ROWS_MAX, begins_with, pays_to_rank};
 use sql_eval::Expr;
-use sql_eval::program::{Rank, Ranking};
+use sql_eval::program::{Rank, Ranking, TopN};
 
 use super::context::Monitor;
+use super::pipeline::colocated::Answer;
+use super::pipeline::colocation::Colocation;
 use super::pipeline::{is_large, is_short};
 use super::project::Project;
+use super::shard_join::ShardJoin;
 use super::sort::Sort;
 use super::{BoxOperator, Cx, Next, Operator, build, eval_count};
 
@@ -59,12 +62,21 @@ pub(super) fn input<'p>(plan: &'p Plan, keys: &[SortKey], first: First<'p>) -> B
             let projection = Project::new(input(source, &keys, first), exprs, plan.pace);
             Box::new(Monitor::new(plan, Box::new(projection)))
         }
-        _ => Box::new(FirstRows { input: build(plan), keys: Some(keys.to_vec()), first }),
+        _ => Box::new(FirstRows {
+            plan,
+            input: build(plan),
+            in_shards: None,
+            keys: Some(keys.to_vec()),
+            first,
+        }),
     }
 }
 
 struct FirstRows<'p> {
+    plan: &'p Plan,
     input: BoxOperator<'p>,
+    /// Set if the shards compute the windows or groups of the plan, and pick their first rows.
+    in_shards: Option<ShardJoin<'p>>,
     /// `None` after the start.
     keys: Option<Vec<SortKey>>,
     first: First<'p>,
@@ -89,6 +101,14 @@ impl FirstRows<'_> {
         if !cx.node.version.is_active(since) {
             return Ok(());
         }
+        if let Some(colocation) = Colocation::of_input(self.plan).filter(|found| found.stages.is_some()) {
+            let keys = keys.iter().map(|key| (key.expr.clone(), key.desc, key.nulls_first)).collect();
+            let answer = Answer::First(TopN { keys, limit, ranking });
+            self.in_shards = ShardJoin::begin(self.plan, &colocation, answer, cx).await?;
+            if self.in_shards.is_some() {
+                return Ok(());
+            }
+        }
         let Some(pipeline) = self.input.pipeline(cx).await? else { return Ok(()) };
         self.input = pipeline.into_first_rows(keys, (limit, ranking), cx)?;
         Ok(())
@@ -101,7 +121,10 @@ impl Operator for FirstRows<'_> {
             if let Some(keys) = self.keys.take() {
                 self.open(&keys, cx).await?;
             }
-            self.input.next(cx).await
+            match &mut self.in_shards {
+                Some(shards) => shards.next(&mut self.input, cx).await,
+                None => self.input.next(cx).await,
+            }
         })
     }
 }

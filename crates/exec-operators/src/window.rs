@@ -3,20 +3,19 @@
 //! The sort spills, and so does the current partition. None is kept if all calls only count rows ([`Ranks`]). A row is
 //! returned as soon as the rows that its calls need have been read, so a sorted input is read no further than that.
 
-mod partition;
+mod rows;
 mod source;
-mod values;
 
 use datum::{Batch, Datum, Result};
-use partition::{ADDED_COLUMNS, Partition};
+use rows::{ADDED_COLUMNS, Rows};
 use source::Source;
 use sql::plan::{FrameBound, Lookahead, Plan, SortKey, WindowCall, WindowFlow, WindowFunctionKind};
 use sql_eval::Expr;
 use sql_eval::program::Rank;
-use values::Values;
+use sql_eval::window::{Partition, PartitionRows as _, Values};
 
 use super::arguments::Arguments;
-use super::kept_rows::KeptRows;
+use super::kept_rows::{KeptRows, PageCache};
 use super::{BATCH_BYTES, BATCH_ROWS, Cx, Next, Operator, eval_row, row_bytes};
 
 pub(super) struct Window<'p> {
@@ -79,7 +78,9 @@ impl Ranks {
 /// The current partition. Values are computed when their rows are returned, because all of them together can have a
 /// size quadratic in that of the partition.
 struct Open {
-    rows: Partition,
+    rows: KeptRows,
+    cache: PageCache,
+    partition: Partition,
     /// One for each call.
     values: Vec<Values>,
     /// The next row.
@@ -161,7 +162,7 @@ impl<'p> Window<'p> {
         }
     }
 
-    /// Adds the next row to the current partition, as [`Partition`] needs it, unless it belongs to another one.
+    /// Adds the next row to the current partition, as [`Rows`] needs it, unless it belongs to another one.
     async fn take_row(&mut self, cx: &mut Cx<'_>) -> Result<()> {
         if self.open.is_none() {
             self.open = Some(self.new_partition(cx).await?);
@@ -183,7 +184,7 @@ impl<'p> Window<'p> {
             row = &extended;
         }
         let added = [keys.get(self.partition_width).cloned().unwrap_or_default(), Datum::Int8(open.group)];
-        open.rows.push(row.iter().cloned().chain(added), cx).await?;
+        open.rows.push(row.iter().cloned().chain(added), cx.state.work_mem, cx.node).await?;
         self.rest.1 += 1;
         Ok(())
     }
@@ -191,11 +192,23 @@ impl<'p> Window<'p> {
     async fn new_partition(&mut self, cx: &mut Cx<'_>) -> Result<Open> {
         let mut values = Vec::with_capacity(self.calls.len());
         for call in &self.calls {
-            values.push(Values::new(call, cx).await?);
+            let frame = eval_row(cx, |eval| call.frame.try_map(|offset| offset.eval(&[], eval))).await?;
+            values.push(Values::new(call, frame)?);
         }
         let rows = KeptRows::new(self.width + self.arguments.len() + ADDED_COLUMNS, cx.state);
-        let rows = Partition::new(rows, self.order_by.first());
-        Ok(Open { rows, values, at: 0, last: Vec::new(), group: -1, first_peer: 0, is_complete: false })
+        let direction = self.order_by.first().map_or((false, false), |key| (key.desc, key.nulls_first));
+        let (cache, partition) = (PageCache::default(), Partition::new(direction));
+        Ok(Open {
+            rows,
+            cache,
+            partition,
+            values,
+            at: 0,
+            last: Vec::new(),
+            group: -1,
+            first_peer: 0,
+            is_complete: false,
+        })
     }
 
     /// The next rows with their values; none at the end.
@@ -217,10 +230,12 @@ impl<'p> Window<'p> {
                 break;
             }
             let Some(open) = &mut self.open else { break };
-            row.extend_from_slice(&open.rows.move_to(open.at, cx).await?[..self.width]);
+            let mut rows = Rows { kept: &open.rows, cache: &mut open.cache, cx: &mut *cx };
+            open.partition.move_to(open.at, &mut rows).await?;
+            row.extend_from_slice(&rows.row(open.at)?[..self.width]);
             open.at += 1;
             for (values, call) in open.values.iter_mut().zip(&self.calls) {
-                row.push(values.next(call, &mut open.rows, cx).await?);
+                row.push(values.next(call, &mut open.partition, &mut rows).await?);
             }
             bytes += row_bytes(&row);
             out.push(row.drain(..));

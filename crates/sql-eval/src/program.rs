@@ -5,6 +5,7 @@ mod batches;
 mod colocated;
 mod joins;
 mod runner;
+mod stages;
 mod top;
 
 use std::sync::Arc;
@@ -17,6 +18,7 @@ pub use self::batches::{BatchRunner, KeyUnpacker, Limits};
 pub use self::colocated::{ColocatedJoin, ColocatedRunner, ColocatedScan};
 pub use self::joins::{FAN_OUT_MAX, JoinCounts, Joins, Probe, ProbeKind, STEPS_MAX, Step};
 pub use self::runner::ProgramRunner;
+pub use self::stages::{Stage, StageBudget, WindowStage};
 pub use self::top::{Rank, Ranking, TopN, sort_order};
 use crate::aggregate::AggregateCall;
 use crate::expr::{EvalContext, Expr};
@@ -75,7 +77,7 @@ impl Output {
             Output::Partial { group_by, aggregates } => group_by.len() + aggregates.len(),
             Output::Joined(joins) => joins.output.width(),
             Output::Sample(_) => 2,
-            Output::Colocated(join) => join.scans.last().map_or(0, |scan| scan.joins.output.width()),
+            Output::Colocated(join) => join.scans.last().map_or(0, ColocatedScan::width),
         }
     }
 }

@@ -1,4 +1,9 @@
-//! The window functions, the clauses of a frame, and the arithmetic of its offsets. `exec` runs them over partitions.
+//! The window functions, the clauses of a frame, and the arithmetic of its offsets. The gateway and the leaseholders of
+//! shards compute them with [`Values`], each over its own [`PartitionRows`].
+
+mod call;
+mod partition;
+mod values;
 
 use std::cmp::Ordering;
 
@@ -6,6 +11,9 @@ use datum::error::{Error, Result};
 use datum::numeric::Numeric;
 use datum::value::Datum;
 
+pub use self::call::{WindowCall, WindowFunctionKind};
+pub use self::partition::{Partition, PartitionRows, Pending};
+pub use self::values::Values;
 use crate::expr::EvalContext;
 use crate::function::{ArgType, ReturnType};
 pub use crate::functions::registry::WINDOW_FUNCTIONS;
@@ -165,7 +173,7 @@ impl<T> Default for Frame<T> {
 ///
 /// # Errors
 /// 22013 for a negative offset.
-pub fn row_offset(current: i64, offset: &Datum, forward: bool, is_start: bool) -> Result<i64> {
+fn row_offset(current: i64, offset: &Datum, forward: bool, is_start: bool) -> Result<i64> {
     let offset = offset.as_i64().ok_or_else(|| Error::internal("a frame offset is not an integer"))?;
     if offset < 0 {
         let end = if is_start { "starting" } else { "ending" };
@@ -178,7 +186,7 @@ pub fn row_offset(current: i64, offset: &Datum, forward: bool, is_start: bool) -
 ///
 /// # Errors
 /// 22014 unless there is at least one bucket.
-pub fn ntile(buckets: &Datum, row: usize, len: usize) -> Result<Datum> {
+fn ntile(buckets: &Datum, row: usize, len: usize) -> Result<Datum> {
     let Some(buckets) = buckets.as_i64() else { return Ok(Datum::Null) };
     if buckets <= 0 {
         return Err(Error::new("22014", "argument of ntile must be greater than zero"));
@@ -192,14 +200,14 @@ pub fn ntile(buckets: &Datum, row: usize, len: usize) -> Result<Datum> {
 }
 
 /// One end of a frame of RANGE with an offset.
-pub struct RangeLimit(Limit);
+struct RangeLimit(Limit);
 
 impl RangeLimit {
     /// The current row's key plus (`up`) or minus the offset.
     ///
     /// # Errors
     /// 22013 for a negative offset.
-    pub fn new(key: &Datum, offset: &Datum, up: bool, ctx: &EvalContext<'_>) -> Result<RangeLimit> {
+    fn new(key: &Datum, offset: &Datum, up: bool, ctx: &EvalContext<'_>) -> Result<RangeLimit> {
         Ok(RangeLimit(match shifted(key, offset, up, ctx)? {
             Limit::Value(limit) if is_nan(&limit) && !is_nan(key) => Limit::Anywhere,
             limit => limit,
@@ -207,7 +215,7 @@ impl RangeLimit {
     }
 
     /// Whether another row's key is below or above it.
-    pub fn place_of(&self, key: &Datum) -> Ordering {
+    fn place_of(&self, key: &Datum) -> Ordering {
         against(key, &self.0)
     }
 }

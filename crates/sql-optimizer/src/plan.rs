@@ -17,13 +17,13 @@ use catalog::{DescriptorId, IndexId, TableDescriptor, TriggerEvent};
 use datum::{ColumnType, Datum, Type};
 use sql_eval::Expr;
 use sql_eval::aggregate::AggregateCall;
-pub use sql_eval::window::{FrameExclude, FrameUnit};
+pub use sql_eval::window::{FrameExclude, FrameUnit, WindowCall, WindowFunctionKind};
 pub use sql_parser::clause::{LockWaitPolicy, RowLock};
 
 pub use self::key_search::{KeySearch, KeySource};
 pub use self::pace::Pace;
 pub(crate) use self::shards::plain_distribution_column;
-pub use self::shards::{fixed_values, shards_searched};
+pub use self::shards::{fixed_values, is_sent_to_shards, shards_searched};
 pub use self::way_out::{EarlyEnd, WayOut};
 pub use self::window_flow::{Lookahead, TOP_ROWS_MAX, WindowFlow, begins_with, pays_to_rank};
 pub use crate::optimize::Choice;
@@ -343,30 +343,6 @@ pub enum SetOpKind {
     Except,
     /// EXCEPT ALL
     ExceptAll,
-}
-
-/// A window function call.
-#[derive(Clone, Debug)]
-pub struct WindowCall {
-    /// The function.
-    pub function: WindowFunctionKind,
-    /// Arguments over the input row.
-    pub args: Vec<Expr>,
-    /// FILTER (aggregates only).
-    pub filter: Option<Expr>,
-    /// The frame.
-    pub frame: Frame,
-    /// Result type.
-    pub ty: Type,
-}
-
-/// A true window function by its name, or an aggregate over the frame.
-#[derive(Clone, Debug)]
-pub enum WindowFunctionKind {
-    /// row_number, rank, lag … as in `sql_eval::window`.
-    Window(&'static str),
-    /// An aggregate.
-    Aggregate(AggregateCall),
 }
 
 /// One end of a frame. Its offset is an expression without columns.

@@ -195,7 +195,8 @@ impl Output<'_> {
             let reads = actual.fold(ReadCounts::default(), |sum, actual| sum.plus(actual.reads));
             let shown = reads.named().filter(|(_, count)| *count > 0);
             out.extend(shown.map(|(name, count)| (name.to_owned(), Value::Number(count as f64))));
-            for actual in node.plans.iter().filter_map(|plan| (self.actual)(plan)) {
+            for plan in &node.plans {
+                let Some(actual) = (self.actual)(plan) else { continue };
                 if actual.removed_by_keys > 0 {
                     let removed = actual.removed_by_keys as f64 / actual.loops.max(1) as f64;
                     out.push(("Rows Removed by Join Keys".to_owned(), Value::Number(removed.round())));
@@ -205,7 +206,9 @@ impl Output<'_> {
                     out.push(("Rows Removed by Top-N".to_owned(), Value::Number(removed.round())));
                 }
                 if actual.joined_shards > 0 {
-                    out.push(("Joined In Shards".to_owned(), Value::Number(actual.joined_shards as f64)));
+                    let is_join = matches!(plan.kind, crate::plan::PlanKind::HashJoin { .. });
+                    let name = if is_join { "Joined In Shards" } else { "Computed In Shards" };
+                    out.push((name.to_owned(), Value::Number(actual.joined_shards as f64)));
                 }
                 if actual.is_in_scan {
                     out.push(("Evaluated In".to_owned(), Value::Text("scan".to_owned())));

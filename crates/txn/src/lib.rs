@@ -94,6 +94,7 @@ pub use retry::{Attempts, FailureKind, RetryPause, RetryPolicy};
 pub use scan::{Page, ScanOptions, ScanStream};
 pub use settings::Settings;
 pub use settle::{CommitStatus, SentCommit};
+pub use shard_reads::JOIN_BYTES_MAX;
 pub use shared_snapshot::SharedChecks;
 pub use skip_locked::SKIPPED_MAX;
 pub use sort::{Entries, Sorted, SortedReader, Sorter};

@@ -16,8 +16,8 @@ use crate::scan::{PageRead, ScanOptions};
 use crate::transaction::Transaction;
 
 base::threshold! {
-    /// The memory for the hash tables of one batch of colocated joins. Its ranges share it.
-    JOIN_BYTES_MAX: u64 = 64 << 20, Bytes "pushdown.colocated_batch_bytes", drawn (1 << 10)..=(256 << 10);
+    /// The memory for the hash tables and stages of one batch of colocated joins. Its ranges share it.
+    pub JOIN_BYTES_MAX: u64 = 64 << 20, Bytes "pushdown.colocated_batch_bytes", drawn (1 << 10)..=(256 << 10);
     /// A batch of colocated joins begins no further shard after about this many keys.
     JOIN_KEYS_MAX: u64 = 512 << 10, Count "pushdown.colocated_batch_keys", drawn 4..=256;
 }

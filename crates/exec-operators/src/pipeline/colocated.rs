@@ -1,179 +1,108 @@
-//! Which plans can run in each shard by itself, and their [`ColocatedJoin`]s.
-//!
-//! Such a plan has only scans of one group, filters, projections, and hash joins that equate distribution columns. Two
-//! rows that match then lie in the same shard, so its rows are those that it gives for each shard, taken together.
+//! [`ColocatedPlan`]: the [`ColocatedJoin`]s of a plan that has a [colocation](super::colocation).
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::ShardGroup;
-use datum::{Result, Shards, Type};
+use base::memory::Reservation;
+use base::version::Version;
+use datum::Result;
 use exec_state::counters::ScanTarget;
-use sql::plan::{JoinKind, KeyBounds, Pace, Plan, PlanKind, Scan};
+use proto::BoxFuture;
+use sql::plan::{Plan, PlanKind, Scan};
 use sql_eval::Expr;
 use sql_eval::aggregate::AggregateCall;
 use sql_eval::join::JoinTable;
-use sql_eval::program::{ColocatedJoin, ColocatedScan, JoinCounts, Joins, Output, ProbeKind};
+use sql_eval::program::{ColocatedJoin, ColocatedScan, JoinCounts, Joins, Step, TopN};
 
-use super::{Offer, Pipeline, all_over_row};
-use crate::key_filters::key_column;
+use super::Pipeline;
+use super::colocation::{probe_kind, sent_scan};
+use super::sent_table::SentTable;
+use super::stages::ShardPipeline;
 use crate::partitions::Budget;
 use crate::shards::{scattered, shard_of};
 use crate::{Cx, node_id};
 
-/// The most levels of such a plan. Each is a level of recursion.
-const DEPTH_MAX: usize = 24;
-
-base::threshold! {
-    /// Joins on distribution columns run in the shards if their hash tables are estimated to have this many rows.
-    /// Smaller tables are built at the gateway, and give key filters.
-    BUILT_ROWS_MIN: u32 = 1000, Count "pushdown.colocated_join_rows", drawn 0..=16;
+/// What the shards return of the rows of a plan.
+pub(crate) enum Answer<'p> {
+    Rows,
+    States(GroupBy<'p>),
+    /// The keys are over the columns of the plan.
+    First(TopN),
 }
 
-/// What is known of a plan that can run in each shard.
-pub(crate) struct Colocation {
-    group: ShardGroup,
-    /// The columns of the output whose values are NULL or belong to the shard, with their stored types.
-    columns: Vec<(usize, Type)>,
-    /// The estimated rows of all hash tables; `None` without a join.
-    built_rows: Option<f64>,
-    /// The estimated values in these rows.
-    pub built_values: f64,
-    /// The estimated rows that all scans read.
-    pub read_rows: f64,
-}
-
-impl Colocation {
-    /// `None` unless the plan has joins that should run in the shards.
-    pub fn of_joins(plan: &Plan) -> Option<Colocation> {
-        let found = Colocation::of(plan, 0)?;
-        (found.built_rows? >= f64::from(BUILT_ROWS_MIN.get())).then_some(found)
-    }
-
-    fn of(plan: &Plan, depth: usize) -> Option<Colocation> {
-        match &plan.kind {
-            _ if plan.pace != Pace::Pure || plan.runs_once || depth > DEPTH_MAX => None,
-            PlanKind::Scan(scan) => Colocation::of_scan(scan, plan.cost),
-            PlanKind::Filter { input, .. } => Colocation::of(input, depth + 1),
-            PlanKind::Project { input, exprs } => {
-                let below = Colocation::of(input, depth + 1)?;
-                let columns = exprs.iter().enumerate().filter_map(|(at, it)| Some((at, below.type_of(it)?)));
-                Some(Colocation { columns: columns.collect(), ..below })
-            }
-            PlanKind::HashJoin { left, right, kind, left_keys, right_keys, .. } => {
-                let (probe_kind, is_swapped) = probe_kind(*kind)?;
-                let second = Colocation::of(right, depth + 1)?;
-                let first = Colocation::of(left, depth + 1)?;
-                let is_equated = left_keys.iter().zip(right_keys).any(|(a, b)| {
-                    first.type_of(a).zip(second.type_of(b)).is_some_and(|(a, b)| Shards::hash_alike(a, b))
-                });
-                if first.group != second.group || !is_equated {
-                    return None;
-                }
-                let shifted = second.columns.iter().map(|(at, ty)| (left.columns.len() + at, *ty));
-                let columns = match (probe_kind.is_semi(), is_swapped) {
-                    (true, false) => first.columns.clone(),
-                    (true, true) => second.columns.clone(),
-                    (false, _) => first.columns.iter().copied().chain(shifted).collect(),
-                };
-                let built = if is_swapped { left } else { right };
-                let below = first.built_rows.unwrap_or(0.0) + second.built_rows.unwrap_or(0.0);
-                let values = built.rows * (left_keys.len() + built.columns.len()) as f64;
-                Some(Colocation {
-                    group: first.group,
-                    columns,
-                    built_rows: Some(below + built.rows),
-                    built_values: first.built_values + second.built_values + values,
-                    read_rows: first.read_rows + second.read_rows,
-                })
-            }
-            _ => None,
-        }
-    }
-
-    fn of_scan(scan: &Scan, read_rows: f64) -> Option<Colocation> {
-        let table = &scan.table;
-        let column = scan.shard_count().and(table.sharding)?.column;
-        // The bounds are computed again for the shards that are joined at the gateway.
-        let calls =
-            scan.bounds.iter().flat_map(KeyBounds::exprs).chain(&scan.filter).any(Expr::calls_routine);
-        if calls || scan.ordered || table.equality(column).is_some() {
-            return None;
-        }
-        let ordinal = table.column_ordinal(column)?;
-        let at = scan.output.iter().position(|own| *own == ordinal)?;
-        let columns = vec![(at, table.columns[ordinal].ty.ty)];
-        Some(Colocation {
-            group: table.shard_group()?,
-            columns,
-            built_rows: None,
-            built_values: 0.0,
-            read_rows,
-        })
-    }
-
-    /// The stored type, if the expression is a distribution column.
-    fn type_of(&self, expr: &Expr) -> Option<Type> {
-        let column = key_column(expr)?;
-        self.columns.iter().find(|(at, _)| *at == column).map(|(_, ty)| *ty)
-    }
-}
-
-/// A join as a probe, and whether its left input is the table then.
-fn probe_kind(kind: JoinKind) -> Option<(ProbeKind, bool)> {
-    let probe = match kind {
-        JoinKind::Inner => ProbeKind::Inner,
-        JoinKind::Left | JoinKind::Right => ProbeKind::Left,
-        JoinKind::Semi | JoinKind::RightSemi => ProbeKind::Semi,
-        JoinKind::Anti | JoinKind::RightAnti => ProbeKind::Anti,
-        JoinKind::Full | JoinKind::NullAwareAnti => return None,
-    };
-    Some((probe, matches!(kind, JoinKind::Right | JoinKind::RightSemi | JoinKind::RightAnti)))
-}
-
-/// A plain GROUP BY above the joins.
+/// A plain GROUP BY above the plan.
 #[derive(Clone, Copy)]
 pub(crate) struct GroupBy<'p> {
     pub keys: &'p [Expr],
     pub calls: &'p [AggregateCall],
 }
 
-/// The scans of a plan with a [`Colocation`], in the order of a [`ColocatedJoin`].
+/// The scans of a plan, in the order of a [`ColocatedJoin`].
 #[derive(Default)]
-pub(crate) struct ColocatedPlan {
-    parts: Vec<Part>,
-    /// The [`node_id`] of each join.
-    joins: Vec<usize>,
+pub(crate) struct ColocatedPlan<'p> {
+    parts: Vec<Part<'p>>,
+    /// The [`node_id`] of each join, window and aggregation.
+    computed: Vec<usize>,
+    /// Another node leads one of its ranges.
+    pub is_far: bool,
 }
 
-struct Part {
+struct Part<'p> {
     /// With its spans in all shards.
     scan: ColocatedScan,
+    /// Those that are not read yet.
+    sent: Vec<SentTable<'p>>,
     target: ScanTarget,
     /// See [`Pipeline::nodes`].
     nodes: Vec<(usize, usize)>,
 }
 
-impl ColocatedPlan {
+type Offer<'a, 'p> = BoxFuture<'a, Result<Option<ShardPipeline<'p>>>>;
+
+impl<'p> ColocatedPlan<'p> {
     /// `None` unless the leaseholders can evaluate all of the plan.
     pub async fn of(
-        plan: &Plan,
-        group_by: Option<GroupBy<'_>>,
+        plan: &'p Plan,
+        answer: Answer<'p>,
         cx: &mut Cx<'_>,
-    ) -> Result<Option<ColocatedPlan>> {
+    ) -> Result<Option<ColocatedPlan<'p>>> {
         let mut all = ColocatedPlan::default();
         let Some(mut last) = all.pipeline(plan, cx).await? else { return Ok(None) };
-        let output = match group_by {
-            Some(GroupBy { keys, calls }) => last.fit_aggregate(keys, calls, cx)?,
-            None => {
+        let fits = match answer {
+            Answer::States(GroupBy { keys, calls }) => last.end_with_states(keys, calls, cx)?,
+            Answer::First(top) => last.end_with_first(top, cx)?,
+            Answer::Rows => {
                 // The top node has an operator, which is measured as usual.
-                last.nodes.pop();
-                Some(Output::Rows(last.columns.clone()))
+                last.scan.nodes.pop();
+                let columns = last.scan.columns.clone();
+                last.end_with_rows(columns);
+                true
             }
         };
-        let Some(output) = output else { return Ok(None) };
-        all.push(*last, output);
-        Ok(Some(all))
+        if !fits || !all.push(last) {
+            return Ok(None);
+        }
+        let only_joins = all.parts.iter().all(|part| part.scan.stages.is_empty() && part.sent.is_empty());
+        // A node whose rows are kept for a recheck needs its operator.
+        let may_do_more = cx.node.version.is_active(Version::RELEASE_0_5) && !cx.state.reruns.keeps_any();
+        Ok((only_joins || may_do_more).then_some(all))
+    }
+
+    /// Reads the tables that each shard gets, and reserves their memory. Returns false if one does not fit.
+    pub async fn read_sent_tables(&mut self, memory: &mut Reservation, cx: &mut Cx<'_>) -> Result<bool> {
+        for part in &mut self.parts {
+            for sent in std::mem::take(&mut part.sent) {
+                let Some(table) = sent.read(cx).await? else { return Ok(false) };
+                if memory.grow(table.bytes() as u64).is_err() {
+                    return Ok(false);
+                }
+                if let Some(Step::Probe(probe)) = Arc::make_mut(&mut part.scan.joins).steps.get_mut(sent.step)
+                {
+                    probe.table = Arc::new(table);
+                }
+            }
+        }
+        Ok(self.parts.iter().all(|part| part.scan.joins.is_bounded()))
     }
 
     /// The shards in which it can have rows.
@@ -186,12 +115,13 @@ impl ColocatedPlan {
     }
 
     pub fn in_shard(&self, shard: u16) -> ColocatedJoin {
-        let scan = |part: &Part| {
-            let ColocatedScan { spans, layout, filter, joins } = &part.scan;
+        let scan = |part: &Part<'p>| {
+            let ColocatedScan { spans, layout, filter, joins, stages } = &part.scan;
             let start = spans.partition_point(|span| shard_of(&span.start) < shard);
             let end = spans.partition_point(|span| shard_of(&span.start) <= shard);
             let spans = spans[start..end].to_vec();
-            ColocatedScan { spans, layout: layout.clone(), filter: filter.clone(), joins: joins.clone() }
+            let (joins, stages) = (joins.clone(), stages.clone());
+            ColocatedScan { spans, layout: layout.clone(), filter: filter.clone(), joins, stages }
         };
         ColocatedJoin { scans: self.parts.iter().map(scan).collect() }
     }
@@ -211,9 +141,9 @@ impl ColocatedPlan {
                     profile.rows += count(first + 1 + steps);
                 }
             }
-            first += scan.joins.steps.len() + 2;
+            first += scan.joins.steps.len() + scan.stages.len() + 2;
         }
-        for node in &self.joins {
+        for node in &self.computed {
             if let Some(profile) = cx.profile_of(*node) {
                 profile.joined_shards += 1;
             }
@@ -233,17 +163,22 @@ impl ColocatedPlan {
     }
 
     /// The pipeline that gives the rows of a node. The scans for its tables are added to the parts.
-    fn pipeline<'a>(&'a mut self, plan: &'a Plan, cx: &'a mut Cx<'_>) -> Offer<'a> {
+    fn pipeline<'a>(&'a mut self, plan: &'p Plan, cx: &'a mut Cx<'_>) -> Offer<'a, 'p> {
         Box::pin(async move {
             let mut found = match &plan.kind {
-                PlanKind::Scan(scan) => Pipeline::of_scan(plan, scan, &[], cx).await?,
-                PlanKind::Filter { input, condition } => {
-                    let Some(mut below) = self.pipeline(input, cx).await? else { return Ok(None) };
-                    below.add_filter(condition, cx)?.then_some(below)
+                // Only a window can have asked for an order, and its stage sorts.
+                PlanKind::Scan(scan) if scan.ordered => {
+                    let unordered = Scan { ordered: false, ..Scan::clone(scan) };
+                    Pipeline::of_scan(plan, &unordered, &[], cx).await?.map(ShardPipeline::new)
                 }
-                PlanKind::Project { input, exprs } => {
+                PlanKind::Scan(scan) => Pipeline::of_scan(plan, scan, &[], cx).await?.map(ShardPipeline::new),
+                PlanKind::Sort { input, .. }
+                | PlanKind::Filter { input, .. }
+                | PlanKind::Project { input, .. }
+                | PlanKind::Window { input, .. }
+                | PlanKind::Aggregate { input, .. } => {
                     let Some(mut below) = self.pipeline(input, cx).await? else { return Ok(None) };
-                    below.add_projection(exprs, cx)?.then_some(below)
+                    self.add(plan, &mut below, cx)?.then_some(below)
                 }
                 _ => self.join(plan, cx).await?,
             };
@@ -254,7 +189,24 @@ impl ColocatedPlan {
         })
     }
 
-    fn join<'a>(&'a mut self, plan: &'a Plan, cx: &'a mut Cx<'_>) -> Offer<'a> {
+    /// Adds a node to the pipeline of its input. Returns false if it does not fit.
+    fn add(&mut self, plan: &Plan, below: &mut ShardPipeline<'p>, cx: &Cx<'_>) -> Result<bool> {
+        match &plan.kind {
+            PlanKind::Filter { condition, .. } => below.add_filter(condition, cx),
+            PlanKind::Project { exprs, .. } => below.scan.add_projection(exprs, cx),
+            PlanKind::Window { partition_by, order_by, calls, .. } => {
+                self.computed.push(node_id(plan));
+                below.add_window((partition_by.as_slice(), order_by.as_slice()), calls, cx)
+            }
+            PlanKind::Aggregate { group_by, aggregates, .. } => {
+                self.computed.push(node_id(plan));
+                below.add_groups(group_by, aggregates, cx)
+            }
+            kind => Ok(matches!(kind, PlanKind::Sort { .. })),
+        }
+    }
+
+    fn join<'a>(&'a mut self, plan: &'p Plan, cx: &'a mut Cx<'_>) -> Offer<'a, 'p> {
         Box::pin(async move {
             let PlanKind::HashJoin { left, right, kind, left_keys, right_keys, residual } = &plan.kind else {
                 return Ok(None);
@@ -270,26 +222,40 @@ impl ColocatedPlan {
             }
             let [(probed, probe_keys), (built, build_keys)] = sides;
             let Some(mut probe) = self.pipeline(probed, cx).await? else { return Ok(None) };
-            let Some(build) = self.pipeline(built, cx).await? else { return Ok(None) };
-            let Some(mut entry) = all_over_row(build_keys, &build.columns, cx)? else { return Ok(None) };
-            entry.extend_from_slice(&build.columns);
-            self.push(*build, Output::Rows(entry));
+            if sent_scan(built).is_some() {
+                if build_keys.iter().any(|key| !key.is_immutable()) {
+                    return Ok(None);
+                }
+                probe.sent.push(SentTable { step: probe.scan.steps.len(), plan: built, keys: build_keys });
+            } else {
+                let Some(mut build) = self.pipeline(built, cx).await? else { return Ok(None) };
+                let Some(entry) = build.entry(build_keys, cx)? else { return Ok(None) };
+                build.end_with_rows(entry);
+                if !self.push(build) {
+                    return Ok(None);
+                }
+            }
 
             let table = JoinTable::new(build_keys.len(), built.columns.len());
-            let join = probe.fit_join(kind, (probe_keys, residual.as_ref()), (built, &table), cx)?;
+            let join = probe.scan.fit_join(kind, (probe_keys, residual.as_ref()), (built, &table), cx)?;
             let Some(join) = join else { return Ok(None) };
-            probe.add_join(join, table, Budget::new(cx, 0));
+            probe.scan.add_join(join, table, Budget::new(cx, 0));
             if is_swapped {
-                probe.columns.rotate_left(right.columns.len());
+                probe.scan.columns.rotate_left(right.columns.len());
             }
-            self.joins.push(node_id(plan));
+            self.computed.push(node_id(plan));
             Ok(Some(probe))
         })
     }
 
-    fn push(&mut self, pipeline: Pipeline, output: Output) {
-        let Pipeline { spans, layout, filter, steps, target, nodes, .. } = pipeline;
+    /// Returns false if the pipeline has not ended.
+    fn push(&mut self, pipeline: ShardPipeline<'p>) -> bool {
+        let ShardPipeline { scan, sent, output: Some(output), stages } = pipeline else { return false };
+        let Pipeline { spans, layout, filter, steps, target, nodes, is_far, .. } = *scan;
         let joins = Arc::new(Joins { key_filters: Vec::new(), steps, output, is_counted: true });
-        self.parts.push(Part { scan: ColocatedScan { spans, layout, filter, joins }, target, nodes });
+        let scan = ColocatedScan { spans, layout, filter, joins, stages: stages.into() };
+        self.is_far |= is_far;
+        self.parts.push(Part { scan, sent, target, nodes });
+        true
     }
 }

@@ -7,6 +7,7 @@
 //!                                     scan orders, one probe       tables: orders ⋈ customers
 //!                                     scan lines, one probe        the answer
 //! ```
+//! Since cluster version 8, [stages](Stage) may follow a scan, and a probe may bring a small table from the gateway.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use datum::error::{Error, Result};
 use datum::row::RowLayout;
 use datum::value::Datum;
 
-use super::{JoinCounts, Joins, Output, Program, Step};
+use super::{JoinCounts, Joins, Output, Program, Stage, StageBudget, Step};
 use crate::expr::Expr;
 use crate::join::JoinTable;
 
@@ -24,7 +25,7 @@ use crate::join::JoinTable;
 /// The rows of such an output begin with their keys.
 ///
 /// The answer is the output of the last scan, with [`JoinCounts`]. For each scan these have the rows that it has
-/// examined, and then its own counts.
+/// examined, then its own counts, and then the rows after each of its stages.
 #[derive(Clone, Debug)]
 pub struct ColocatedJoin {
     /// The scans, in their order.
@@ -40,8 +41,17 @@ pub struct ColocatedScan {
     pub layout: Arc<RowLayout>,
     /// See [`Program::filter`].
     pub filter: Option<Expr>,
-    /// Its steps and its output. The tables of the probes are empty, and give only the widths.
+    /// Its steps and its output. A probe whose table is empty takes the output of a scan, with these widths.
     pub joins: Arc<Joins>,
+    /// What becomes of that output.
+    pub stages: Arc<[Stage]>,
+}
+
+impl ColocatedScan {
+    /// See [`Output::width`].
+    pub(super) fn width(&self) -> usize {
+        self.stages.iter().fold(self.joins.output.width(), |input, stage| stage.width(input))
+    }
 }
 
 impl ColocatedJoin {
@@ -64,6 +74,9 @@ impl ColocatedRunner {
         let mut joins = Joins { is_counted: true, ..Joins::clone(&scan.joins) };
         for step in joins.steps.iter_mut().rev() {
             let Step::Probe(probe) = step else { continue };
+            if !probe.table.rows().is_empty() {
+                continue;
+            }
             let (key_width, width) = (probe.keys.len(), probe.table.rows().width());
             let entries = self.outputs.pop().filter(|entries| entries.width() == key_width + width);
             let entries = entries.ok_or_else(no_output)?;
@@ -90,6 +103,18 @@ impl ColocatedRunner {
         self.counts.rows.extend(counts.rows);
         self.outputs.push(rows);
         Ok(())
+    }
+
+    /// Runs the stages of the scan that has just ended. Returns the size of their output in bytes.
+    pub async fn run_stages(&mut self, stages: &[Stage], budget: &mut StageBudget) -> Result<u64> {
+        let mut rows = self.outputs.pop().ok_or_else(no_output)?;
+        for stage in stages {
+            rows = stage.run(rows, budget).await?;
+            self.counts.rows.push(rows.len() as u64);
+        }
+        let bytes = rows.values().iter().map(Datum::memory_size).sum::<usize>() + rows.len();
+        self.outputs.push(rows);
+        Ok(bytes as u64)
     }
 
     /// The answer, after the last scan.

@@ -85,7 +85,7 @@ impl ProbeKind {
 
 impl Joins {
     /// Whether it keeps the limits of steps and of work.
-    pub(crate) fn is_bounded(&self) -> bool {
+    pub fn is_bounded(&self) -> bool {
         let fan_outs = self.probes().map(|probe| probe.kind.fan_out(&probe.table, probe.residual.is_some()));
         self.steps.len() <= STEPS_MAX && fan_outs.fold(1, u64::saturating_mul) <= FAN_OUT_MAX
     }

@@ -8,7 +8,7 @@ use crate::join::{ColumnFilter, JoinTable, KeyFilter};
 use crate::program::{Joins, Probe, ProbeKind, Step};
 
 /// More columns than any plan has.
-const WIDTH_MAX: usize = 1 << 16;
+pub(super) const WIDTH_MAX: usize = 1 << 16;
 /// By their tags. Tag 0 is a filter.
 const KINDS: [ProbeKind; 4] = [ProbeKind::Inner, ProbeKind::Left, ProbeKind::Semi, ProbeKind::Anti];
 
@@ -160,8 +160,13 @@ mod tests {
         let output = Output::Rows(vec![Expr::Column(0, Type::Int4); 2]);
         let build = Joins { key_filters: Vec::new(), steps: Vec::new(), output, is_counted: true };
         let spans = vec![base::Span::prefix(vec![4_u8].into())];
-        let scan =
-            |joins| ColocatedScan { spans: spans.clone(), layout: layout.clone(), filter: None, joins };
+        let scan = |joins| ColocatedScan {
+            spans: spans.clone(),
+            layout: layout.clone(),
+            filter: None,
+            joins,
+            stages: Default::default(),
+        };
         let sent =
             Output::Colocated(Arc::new(ColocatedJoin { scans: vec![scan(Arc::new(build)), scan(probe)] }));
         let Ok(Output::Colocated(join)) = Output::from_bytes(&sent.to_bytes()) else {

@@ -7,3 +7,4 @@ mod colocated;
 mod expr;
 mod joins;
 mod program;
+mod stages;

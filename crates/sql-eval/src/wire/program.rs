@@ -3,7 +3,9 @@
 use base::encoding::{DecodeError, take_u8};
 use datum::wire::{Decoded, Wire, put_list};
 
-use crate::program::{ColocatedJoin, OnRow, Output, Program, Rank, Ranking, RowCheck, RowUpdate, TopN};
+use crate::program::{
+    ColocatedJoin, OnRow, Output, Program, Rank, Ranking, RowCheck, RowUpdate, Stage, TopN,
+};
 
 /// The tag of [`Output::Joined`], which earlier versions refuse.
 pub(super) const JOINED: u8 = 2;
@@ -15,6 +17,8 @@ const SAMPLE: u8 = 4;
 pub(super) const TOP: u8 = 5;
 /// The same with a [`Ranking`] that is not the default.
 pub(super) const RANKED: u8 = 6;
+/// The same for [`Output::Colocated`] with stages.
+const STAGED: u8 = 7;
 
 impl Wire for Output {
     fn put(&self, out: &mut Vec<u8>) {
@@ -33,8 +37,12 @@ impl Wire for Output {
                 joins.put(out);
             }
             Output::Colocated(join) => {
-                out.push(COLOCATED);
+                let is_staged = join.scans.iter().any(|scan| !scan.stages.is_empty());
+                out.push(if is_staged { STAGED } else { COLOCATED });
                 put_list(&join.scans, out);
+                if is_staged {
+                    join.scans.iter().for_each(|scan| put_list(&scan.stages[..], out));
+                }
             }
             Output::Sample(share) => {
                 out.push(SAMPLE);
@@ -47,8 +55,7 @@ impl Wire for Output {
                 put_list(&top.keys, out);
                 top.limit.put(out);
                 if is_ranked {
-                    (top.ranking.partition_keys as u64).put(out);
-                    out.push(top.ranking.rank as u8);
+                    put_ranking(top.ranking, out);
                 }
             }
         }
@@ -59,7 +66,15 @@ impl Wire for Output {
             0 => Ok(Output::Rows(Wire::take(input)?)),
             1 => Ok(Output::Partial { group_by: Wire::take(input)?, aggregates: Wire::take(input)? }),
             JOINED => Ok(Output::Joined(Wire::take(input)?)),
-            COLOCATED => Ok(Output::Colocated(ColocatedJoin { scans: Wire::take(input)? }.into())),
+            tag @ (COLOCATED | STAGED) => {
+                let mut join = ColocatedJoin { scans: Wire::take(input)? };
+                if tag == STAGED {
+                    for scan in &mut join.scans {
+                        scan.stages = Vec::<Stage>::take(input)?.into();
+                    }
+                }
+                Ok(Output::Colocated(join.into()))
+            }
             SAMPLE => Ok(Output::Sample(Wire::take(input)?)),
             tag @ (TOP | RANKED) => {
                 let (columns, keys, limit): (_, Vec<_>, _) = Wire::take(input)?;
@@ -72,7 +87,12 @@ impl Wire for Output {
     }
 }
 
-fn take_ranking(input: &mut &[u8], keys: usize) -> Decoded<Ranking> {
+pub(super) fn put_ranking(ranking: Ranking, out: &mut Vec<u8>) {
+    (ranking.partition_keys as u64).put(out);
+    out.push(ranking.rank as u8);
+}
+
+pub(super) fn take_ranking(input: &mut &[u8], keys: usize) -> Decoded<Ranking> {
     let partition_keys = usize::try_from(u64::take(input)?).ok().filter(|count| *count <= keys);
     let rank = [Rank::RowNumber, Rank::Sparse, Rank::Dense].get(usize::from(take_u8(input)?)).copied();
     let ranking = partition_keys.zip(rank).map(|(partition_keys, rank)| Ranking { partition_keys, rank });

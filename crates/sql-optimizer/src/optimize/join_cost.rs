@@ -30,6 +30,11 @@ const BUILD_ROWS_MAX: f64 = 50_000.0;
 const SPILL: f64 = 1.5;
 /// A smaller hash table is built at the gateway, also for a join by the distribution column.
 const SHARD_BUILD_ROWS_MIN: f64 = 1000.0;
+/// A shard returns so many joined rows to a join at the gateway. From another node it returns more, if these are at most
+/// [`ANSWER_TO_TABLES`] times those of its hash tables. The operator decides that by their sizes.
+const SHARD_ANSWER_ROWS_MAX: f64 = 1500.0;
+const SHARD_LARGE_ANSWER_ROWS_MAX: f64 = 30_000.0;
+const ANSWER_TO_TABLES: f64 = 4.0;
 /// An outer, semi or anti join that builds from its left side gives up the order of that side, and returns rows late.
 const TURN: f64 = 3000.0;
 /// The start of a scan.
@@ -48,6 +53,34 @@ pub(super) struct Input {
     pub(super) cost: f64,
     /// It is a scan of a large table, or hash joins that such a scan probes. Another one can run in the scan's threads.
     pub(super) is_scan: bool,
+}
+
+/// A scan or hash joins that each shard can run by itself.
+#[derive(Clone, Copy)]
+pub(super) struct ShardWork {
+    pub(super) shards: u16,
+    pub(super) rows: f64,
+    /// The cost until the leaseholders have the rows.
+    cost: f64,
+    /// The rows of the hash tables that they build.
+    built_rows: f64,
+}
+
+impl ShardWork {
+    /// The join with rows in the same shards. `None` if the hash tables are too large.
+    pub(super) fn joined(self, other: ShardWork, rows: f64) -> Option<ShardWork> {
+        let (built, probed) = (self.rows.min(other.rows), self.rows.max(other.rows));
+        let built_rows = self.built_rows + other.built_rows + built;
+        let cost = self.cost + other.cost + built * BUILD + probed * PROBE_IN_SCAN + rows * OUTPUT;
+        let work = ShardWork { shards: self.shards, rows, cost, built_rows };
+        (built_rows / f64::from(self.shards) <= BUILD_ROWS_MAX).then_some(work)
+    }
+
+    /// The join with a table of which each shard gets a copy.
+    pub(super) fn with_sent(self, sent: Input, rows: f64) -> ShardWork {
+        let copies = sent.cost + sent.rows * BUILD * f64::from(self.shards);
+        ShardWork { rows, cost: self.cost + copies + self.rows * PROBE_IN_SCAN + rows * OUTPUT, ..self }
+    }
 }
 
 /// The cheapest join that reads both of its inputs once.
@@ -204,11 +237,27 @@ impl Planner<'_> {
 
     /// The cost of a hash join that each of so many shards runs by itself. `None` if the gateway would run it.
     pub(super) fn join_in_shards(&self, sides: [Input; 2], shards: u16, rows: f64) -> Option<f64> {
-        let (built, probed) = (sides[0].rows.min(sides[1].rows), sides[0].rows.max(sides[1].rows));
-        let fits = built >= SHARD_BUILD_ROWS_MIN && built / f64::from(shards) <= BUILD_ROWS_MAX;
-        let scanning: f64 = sides.iter().map(|side| (side.cost - side.rows * self.costs.ship).max(0.0)).sum();
-        let joining = built * BUILD + probed * PROBE_IN_SCAN + rows * (OUTPUT + self.costs.ship);
-        (fits && !self.writes && self.settings.hashjoin).then_some(scanning + joining)
+        let [left, right] = sides.map(|side| self.shard_work(side, shards));
+        self.cost_from_shards(left.joined(right, rows)?)
+    }
+
+    /// An input whose rows stay in so many shards.
+    pub(super) fn shard_work(&self, input: Input, shards: u16) -> ShardWork {
+        let cost = (input.cost - input.rows * self.costs.ship).max(0.0);
+        ShardWork { shards, rows: input.rows, cost, built_rows: 0.0 }
+    }
+
+    /// The cost until the gateway has the rows of joins in shards. `None` if it would run the joins itself.
+    pub(super) fn cost_from_shards(&self, work: ShardWork) -> Option<f64> {
+        let runs = work.built_rows >= SHARD_BUILD_ROWS_MIN && !self.writes && self.settings.hashjoin;
+        runs.then_some(work.cost + work.rows * self.costs.ship)
+    }
+
+    /// Whether these rows are few enough for the answers of shards.
+    pub(super) fn fits_answers(&self, work: ShardWork) -> bool {
+        let saves_rows = self.settings.is_distributed && work.rows <= work.built_rows * ANSWER_TO_TABLES;
+        let rows_max = if saves_rows { SHARD_LARGE_ANSWER_ROWS_MAX } else { SHARD_ANSWER_ROWS_MAX };
+        work.rows <= rows_max * f64::from(work.shards)
     }
 
     pub(super) fn nested_loops(&self, outer: Input, inner: Input, rows: f64) -> Input {

@@ -4,6 +4,9 @@
 //! dynamic programming finds the best plan for each connected set of leaves, bushy plans included. With many leaves it
 //! starts from the trees that the greedy search had when few were left (Kossmann and Stocker, "Iterative Dynamic
 //! Programming", 2000).
+//!
+//! A tree also knows what it costs in its shards, if it can run there. So joins by the distribution column stay together
+//! where that saves their rows the way to the gateway.
 
 use std::sync::Arc;
 
@@ -14,8 +17,9 @@ use sql_parser::stack::with_stack;
 
 use super::Planner;
 use super::cardinality::Estimate;
+use super::colocation::{Placement, is_probe};
 use super::equalities::sides;
-use super::join_cost::{Input, LookupCost, TableUse};
+use super::join_cost::{Input, LookupCost, ShardWork, TableUse};
 use super::join_graph::{self, Edge, Graph, LEAVES_MAX, LeafSet, Order, bit};
 use super::join_size::JoinCondition;
 use super::rescan::{RUN_MAX, stored_rows};
@@ -89,6 +93,8 @@ struct Tree {
     inputs: Option<(usize, usize)>,
     /// The matches of its left rows can be looked up.
     has_lookup: bool,
+    /// `None` unless each shard can make its part of the rows.
+    in_shards: Option<ShardWork>,
 }
 
 /// An equation that may find the rows of a leaf by one of its columns.
@@ -102,6 +108,8 @@ struct Search<'s, 'a> {
     graph: &'s Graph,
     /// By edge.
     conditions: Vec<JoinCondition>,
+    /// The edges that equate the distribution columns of one group.
+    colocated: Vec<usize>,
     /// By leaf.
     uses: Vec<TableUse>,
     keys: Vec<Vec<Key>>,
@@ -121,6 +129,7 @@ impl<'s, 'a> Search<'s, 'a> {
         let inputs: Vec<&Estimate> = estimates.iter().collect();
         let conditions = graph.edges.iter().map(|edge| planner.join_condition(&edge.cond, &inputs)).collect();
         let (mut uses, mut keys, mut trees) = (Vec::new(), Vec::new(), Vec::new());
+        let mut placements: Vec<Placement> = Vec::new();
         for (at, (leaf, estimate)) in graph.leaves.iter().zip(&estimates).enumerate() {
             let used = table_use(planner, &leaf.rel);
             let mut output = planner.input(&leaf.rel, estimate.rows, &used);
@@ -134,12 +143,32 @@ impl<'s, 'a> Search<'s, 'a> {
                 neighbours |= bit(other);
             }
             let (leaves, neighbours) = (bit(at), neighbours & !bit(at));
-            trees.push(Tree { leaves, neighbours, output, inputs: None, has_lookup: false });
+            let placement = planner.scan_placement(&leaf.rel);
+            let in_shards = placement.as_ref().map(|own| planner.shard_work(output, own.shards));
+            placements.extend(placement);
+            trees.push(Tree { leaves, neighbours, output, inputs: None, has_lookup: false, in_shards });
             keys.push(keys_of(graph, at, estimate));
             uses.push(used);
         }
         let estimates = estimates.into_iter().enumerate().map(|(at, own)| (bit(at), own)).collect();
-        Search { planner, graph, conditions, uses, keys, trees, estimates, lookups: HashMap::default() }
+        let is_colocated = |at: &usize| {
+            let cond = &graph.edges[*at].cond;
+            let is_equated =
+                |first: &Placement| placements.iter().any(|second| first.is_equated(second, cond));
+            placements.iter().any(is_equated)
+        };
+        let colocated = (0..graph.edges.len()).filter(is_colocated).collect();
+        Search {
+            planner,
+            graph,
+            conditions,
+            colocated,
+            uses,
+            keys,
+            trees,
+            estimates,
+            lookups: HashMap::default(),
+        }
     }
 
     fn best(mut self) -> Order {
@@ -287,33 +316,54 @@ impl<'s, 'a> Search<'s, 'a> {
         }
         let (planner, owner, kind) = (self.planner, kind.map(|_| b), kind.unwrap_or(JoinKind::Inner));
         let rows = self.rows(a, b, kind)?;
-        let (mut has_equality, mut has_other) = (false, false);
-        for (_, edge) in self.edges(a, b).filter(|(_, edge)| edge.owner == owner) {
+        let (mut has_equality, mut has_other, mut is_colocated) = (false, false, false);
+        for (at, edge) in self.edges(a, b).filter(|(_, edge)| edge.owner == owner) {
             let is_equality = edge.is_equation_between(left.leaves, right.leaves);
             has_equality |= is_equality;
             has_other |= !is_equality;
+            is_colocated |= is_equality && self.colocated.contains(&at);
         }
         let pairing = planner.pairing(kind, [left.output, right.output], rows, has_equality);
         let (mut output, mut is_turned) = (pairing.output, pairing.is_turned);
+        let mut in_shards = match (left.in_shards, right.in_shards) {
+            _ if !pairing.is_hashed || !is_probe(kind) => None,
+            (Some(first), Some(second)) => first.joined(second, rows).filter(|_| is_colocated),
+            (Some(probe), None) => self.with_sent(probe, b, rows),
+            (None, Some(probe)) if kind == JoinKind::Inner => self.with_sent(probe, a, rows),
+            (None, _) => None,
+        };
+        let from_shards = in_shards.and_then(|work| planner.cost_from_shards(work)).unwrap_or(f64::INFINITY);
         let forward = self.lookup(b, left.leaves, kind, owner);
         // A semi join can look up its distinct right rows in a left table.
         let may_turn = kind == JoinKind::Inner || (kind == JoinKind::Semi && !has_other);
         let backward = if may_turn { self.lookup(a, right.leaves, JoinKind::Inner, owner) } else { None };
         for (lookup, outer, turns) in [(forward, left.output, false), (backward, right.output, true)] {
             if let Some(found) = lookup.map(|cost| planner.by_lookups(outer, cost, rows))
-                && found.cost + 0.01 < output.cost
+                && found.cost + 0.01 < output.cost.min(from_shards)
             {
-                (output, is_turned) = (found, turns);
+                (output, is_turned, in_shards) = (found, turns, None);
             }
         }
         let leaves = left.leaves | right.leaves;
+        // Many rows of the last join are probably aggregated, which the shards do too.
+        let is_last = leaves.count_ones() as usize == self.graph.leaves.len();
+        if from_shards < output.cost && in_shards.is_some_and(|work| is_last || planner.fits_answers(work)) {
+            output = Input { rows, cost: from_shards, is_scan: false };
+        }
         Some(Tree {
             leaves,
             neighbours: (left.neighbours | right.neighbours) & !leaves,
             output,
             inputs: Some(if is_turned && kind == JoinKind::Inner { (b, a) } else { (a, b) }),
             has_lookup: forward.is_some(),
+            in_shards,
         })
+    }
+
+    /// The join in shards with a tree that is a small table outside of shards.
+    fn with_sent(&self, probe: ShardWork, tree: usize, rows: f64) -> Option<ShardWork> {
+        let is_sent = self.planner.is_sent(&self.graph.leaves.get(tree)?.rel, probe.shards, probe.rows);
+        is_sent.then(|| probe.with_sent(self.trees[tree].output, rows))
     }
 
     fn rows(&mut self, a: usize, b: usize, kind: JoinKind) -> Option<f64> {

@@ -5,7 +5,6 @@ use sql_eval::Expr;
 use sql_eval::aggregate::AggregateCall;
 use sql_eval::collation::calls::as_key;
 
-use super::colocation::is_by_shard;
 use super::filtered;
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::{Request, keys_below, one};
@@ -82,7 +81,7 @@ impl Lowering<'_, '_> {
         let cols = input.cols();
         let is_padded = cols.iter().any(|id| self.planner.cols[*id as usize].ty.has_any_padding());
         let keys: Vec<Expr> = cols.iter().map(|id| self.planner.col(*id)).collect();
-        if request.rows.is_some() || is_padded || varies(input) || !is_by_shard(input, &keys) {
+        if request.rows.is_some() || is_padded || varies(input) || !self.planner.is_by_shard(input, &keys) {
             return None;
         }
         let group = cols.iter().copied().zip(keys).collect();

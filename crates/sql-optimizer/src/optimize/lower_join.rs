@@ -6,7 +6,6 @@ use sql_eval::function::Comparison;
 use sql_eval::join::equation_keys;
 use sql_eval::{Expr, key_bound};
 
-use super::colocation::Placement;
 use super::join_cost::{Input, Lookup, LookupCost, TableUse};
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::Request;
@@ -73,7 +72,7 @@ impl Lowering<'_, '_> {
         let inputs = [sides[0].input, sides[1].input];
         let has_equality = !pairs.is_empty() && (kind != JoinKind::NullAwareAnti || residual.is_empty());
         let mut pairing = self.planner.pairing(kind, inputs, rows, has_equality);
-        let placement = Placement::of_join((left, right), kind, on).filter(|_| pairing.is_hashed);
+        let placement = self.planner.join_placement([left, right], kind, on).filter(|_| pairing.is_hashed);
         if let Some(cost) = placement.and_then(|it| self.planner.join_in_shards(inputs, it.shards, rows)) {
             pairing.output.cost = pairing.output.cost.min(cost);
         }

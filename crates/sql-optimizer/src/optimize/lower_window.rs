@@ -57,6 +57,13 @@ impl Lowering<'_, '_> {
         let ranks_in_shards = request.rows.is_none()
             && ranked.is_some_and(|last| self.planner.can_rank_in_shards(input, partition, last.rows - 1.0));
         let read = request.with_order(&request.order[..sorted], all, self.planner).rows;
+        // The shards then apply the conditions, and the gateway sorts only the rows that pass.
+        let filters_in_shards = sorted > 0
+            && read.is_none()
+            && !conds.is_empty()
+            && !(ranks_in_shards && conds.len() == 1)
+            && self.planner.has_window_in_shards(input, partition);
+        let sorted = if filters_in_shards { 0 } else { sorted };
         let read = read.into_iter().chain(last.map(|last| last.rows)).reduce(f64::min);
         let lookahead = Lookahead::of(calls.iter().map(|(_, call)| call));
         let ahead = match lookahead {
@@ -98,7 +105,7 @@ impl Lowering<'_, '_> {
             partition_by: self.exprs(partition, &map)?,
             order_by: self.keys(order, &map)?,
             calls: calls.iter().map(|(_, call)| self.window_call(call, &map)).collect::<Result<_>>()?,
-            flow: WindowFlow { is_presorted, lookahead, run_condition, last_rank },
+            flow: WindowFlow { is_presorted, is_order_used: sorted > 0, lookahead, run_condition, last_rank },
             input: Box::new(lowered.plan),
         };
         Ok(Subplan { sorted, ..self.done(kind, cols, rows, cost) })

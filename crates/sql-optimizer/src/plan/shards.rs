@@ -8,6 +8,21 @@ use sql_eval::function::Comparison;
 use super::{KeyBounds, Scan};
 use crate::logical::{same_expr, strip, volatile};
 
+/// The copies of a table may always have so many rows, however few the shards read.
+const SENT_ROWS_FREE: f64 = 4096.0;
+
+base::threshold! {
+    /// A join in shards takes a table outside of shards along if the copies for all shards are estimated to have at most
+    /// this many rows.
+    SENT_ROWS_MAX: u32 = 256 << 10, Count "pushdown.colocated_sent_rows", drawn 64..=4096;
+}
+
+/// Whether so many rows of a table should be sent to each shard of a join, which reads `read_rows` in all shards.
+pub fn is_sent_to_shards(table: &TableDescriptor, rows: f64, shards: u16, read_rows: f64) -> bool {
+    let rows_max = read_rows.max(SENT_ROWS_FREE).min(f64::from(SENT_ROWS_MAX.get()));
+    table.sharding.is_none() && table.region_column().is_none() && rows * f64::from(shards) <= rows_max
+}
+
 /// How many shards a search reads that knows the values of the first `known` keys of an index. 1 outside of shards.
 /// Another region counts as many shards.
 pub fn shards_searched(table: &TableDescriptor, index: &IndexDescriptor, known: usize) -> u16 {

@@ -2,7 +2,7 @@
 
 use datum::Datum;
 use sql_eval::Expr;
-use sql_eval::program::{Rank, Ranking};
+use sql_eval::program::Ranking;
 
 use super::{FrameBound, FrameExclude, FrameUnit, SortKey, WindowCall, WindowFunctionKind};
 
@@ -16,24 +16,14 @@ base::threshold! {
 pub struct WindowFlow {
     /// The input is sorted by PARTITION BY and ORDER BY. Otherwise the window sorts it.
     pub is_presorted: bool,
+    /// A node above relies on that order. Otherwise the shards may compute the window, and return their rows unmerged.
+    pub is_order_used: bool,
     /// `None` if a call needs its whole partition.
     pub lookahead: Option<Lookahead>,
     /// Over the output row. The window ends before the first row for which it is not true.
     pub run_condition: Option<Expr>,
     /// The filter above drops all rows beyond this rank, and no call needs them. Only if the window sorts.
     pub last_rank: Option<(Ranking, Expr)>,
-}
-
-impl WindowCall {
-    /// The kind of rank that it computes, if it is one.
-    pub fn rank(&self) -> Option<Rank> {
-        match self.function {
-            WindowFunctionKind::Window("row_number") => Some(Rank::RowNumber),
-            WindowFunctionKind::Window("rank") => Some(Rank::Sparse),
-            WindowFunctionKind::Window("dense_rank") => Some(Rank::Dense),
-            _ => None,
-        }
-    }
 }
 
 /// Whether the first keys of a sort are these expressions, in any order.

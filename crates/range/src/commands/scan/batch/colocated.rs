@@ -4,13 +4,16 @@ use std::sync::Arc;
 
 use base::Span;
 use proto::{BatchAnswer, BatchPage, KvError, ScanRequest, ScanRows};
-use sql_eval::program::{ColocatedJoin, ColocatedRunner};
+use sql_eval::program::{ColocatedJoin, ColocatedRunner, StageBudget};
+use sql_eval::window::Pending;
 
 use super::Reading;
 use crate::commands::scan::{Pass, Source};
 
 /// The bytes of a batch limit the hash tables. The answers, which go into one message, may have this part of them.
 const ANSWER_PART: u64 = 8;
+/// So many steps of stages count as one key.
+const STEPS_PER_KEY: u64 = 16;
 
 base::threshold! {
     /// A leaseholder leaves the join of a shard to the gateway after about this many keys. A batch must be answered
@@ -19,7 +22,8 @@ base::threshold! {
 }
 
 impl Reading<'_> {
-    /// `span` is what the batch has asked this range for. The hash tables may have `byte_limit` together.
+    /// `span` is what the batch has asked this range for. The hash tables and the input of a stage may have
+    /// `byte_limit` together.
     pub(super) async fn colocated(
         &mut self,
         source: Source,
@@ -47,11 +51,12 @@ impl Reading<'_> {
     ) -> Result<Option<BatchPage>, KvError> {
         let mut runner = ColocatedRunner::default();
         let mut bytes_left = byte_limit.min(self.request.bytes_max);
+        let answer_bytes_max = byte_limit.min(self.request.bytes_max / ANSWER_PART);
         let mut examined = 0;
         for (position, scan) in join.scans.iter().enumerate() {
             let is_last = position + 1 == join.scans.len();
-            if is_last {
-                bytes_left = byte_limit.min(self.request.bytes_max / ANSWER_PART);
+            if is_last && scan.stages.is_empty() {
+                bytes_left = answer_bytes_max;
             }
             let Some(program) = runner.begin_scan(scan)? else { return Ok(None) };
             let request = ScanRequest {
@@ -72,14 +77,32 @@ impl Reading<'_> {
                     return Ok(None);
                 }
             }
-            bytes_left = bytes_left.saturating_sub(pass.bytes());
-            if is_last {
-                self.budget.bytes = self.budget.bytes.saturating_sub(pass.bytes() * ANSWER_PART);
-            }
+            let mut bytes = pass.bytes();
             examined += pass.examined;
             let ScanRows::Program(output) = pass.sink.finish()? else { return Ok(None) };
             runner.end_scan(output, pass.examined)?;
+            if !scan.stages.is_empty() {
+                let mut budget = StageBudget::new(bytes_left, KEYS_MAX.get() * STEPS_PER_KEY, pause);
+                let made = runner.run_stages(&scan.stages, &mut budget).await;
+                self.budget.keys = self.budget.keys.saturating_sub(budget.steps() / STEPS_PER_KEY);
+                bytes = made?;
+            }
+            bytes_left = bytes_left.saturating_sub(bytes);
+            if is_last {
+                if bytes > answer_bytes_max {
+                    return Ok(None);
+                }
+                self.budget.bytes = self.budget.bytes.saturating_sub(bytes * ANSWER_PART);
+            }
         }
         Ok(Some(BatchPage { rows: ScanRows::Program(runner.finish()?), resume: None, examined }))
     }
+}
+
+/// Lets other tasks run.
+fn pause() -> Pending<'static, ()> {
+    Box::pin(async {
+        tokio::task::yield_now().await;
+        Ok(())
+    })
 }
