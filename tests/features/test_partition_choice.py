@@ -15,6 +15,9 @@ STATEMENTS = [
     "INSERT INTO event VALUES ({}, 1, 'new')",
     "UPDATE event SET body = 'changed' WHERE day = {}",
     "DELETE FROM event WHERE day = {}",
+    """MERGE INTO event e USING (VALUES ({}, 1)) s (day, id) ON e.day = s.day AND e.id = s.id
+       WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (s.day, s.id, 'new')""",
+    "UPDATE event e SET body = s.body FROM (VALUES ({}, 'changed')) s (day, body) WHERE e.day = s.day",
 ]
 
 

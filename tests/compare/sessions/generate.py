@@ -116,7 +116,7 @@ class Generator:
         if "INCLUDE" in self.schema.index and self.schema.references.startswith("large (u)"):
             # PostgreSQL cannot rebuild the index of a foreign key for a column that it only includes.
             rewrites = [text for text in rewrites if " TYPE " not in text]
-        return sql.DDL + rewrites + (2 * [sql.NEW_PARTITION] if self.schema.is_partitioned else [])
+        return sql.DDL + rewrites + (2 * [sql.NEW_PARTITION, *sql.PARTITION_DDL] if self.schema.is_partitioned else [])
 
     def transaction(self, session: str) -> list[str]:
         if self.rng.random() < 0.45:

@@ -103,13 +103,20 @@ REWRITES = [
     "TRUNCATE small",
 ]
 NEW_PARTITION = "CREATE TABLE p{n} PARTITION OF {t} FOR VALUES FROM ({n}000) TO ({n}999)"
+# Only their rows tell which partitions they lock.
+ROUTED = [
+    "INSERT INTO {t} (id, u, v) SELECT n, n, n FROM generate_series({n}, {n}) n",
+    "INSERT INTO {t} (id, u, v) SELECT n, {n}, {n} FROM unnest(ARRAY[-{n}, {n}]) n",
+    "INSERT INTO {t} (id, u, v) SELECT n, {n}, {n} FROM unnest(ARRAY[{id}]) n ON CONFLICT (id) DO UPDATE SET v = {t}.v + 1 RETURNING v",
+]
+PARTITION_DDL = ["CREATE INDEX i{n} ON {t}_high (v)", "ALTER TABLE {t}_high ADD CONSTRAINT k{n} CHECK (v < 100)"]
 
 
 def topics(schema: Schema, is_serializable: bool) -> dict[str, list[str]]:
     """Sets of statements that get in each other's way. A schedule draws from one or two of them."""
     moves = [MOVE.replace("{t}", "{t}" if schema.small_placement == BY_ROW else "large")] if schema.large_placement == BY_ROW else []
     found = {
-        "writes": WRITES + QUERIES + 2 * moves,
+        "writes": WRITES + QUERIES + 2 * moves + (2 * ROUTED if schema.is_partitioned else []),
         "locks": LOCKS + ([] if is_serializable else TRIED_LOCKS) + [UPDATE, DELETE] + moves,
         "keys": KEY_CHANGES + 5 * [KEY_SHARE] + (UPSERTS_BY_KEY if schema.index in KEYS else []) + [UPDATE, DELETE] + moves,
         "merges": MERGES + 4 * [INSERT] + 3 * [UPDATE] + [DELETE, KEY_CHANGES[3]] + moves,

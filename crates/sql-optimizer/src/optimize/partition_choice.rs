@@ -20,7 +20,7 @@ use super::pruning::{Pruner, all};
 use super::tree_scan::scan_and_filter;
 use super::{Planner, Pruning};
 use crate::logical::{BindStored, BoundQuery, ColId, Rel};
-use crate::plan::Query;
+use crate::plan::{JoinKind, Query};
 
 /// The descendants that a statement can reach through its scans and inserts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -80,19 +80,50 @@ fn add_sites(rel: &Rel, sites: &mut Vec<Site>) {
         let site = || Site::Scan { tree: table.clone(), cols: cols.clone(), conds: conds.to_vec() };
         return sites.extend(table.is_tree().then(site));
     }
+    if let Rel::Join { left, right, kind: kind @ (JoinKind::Inner | JoinKind::Left), on } = rel {
+        let swapped = || joined_to_one_row(left, right, on).filter(|_| matches!(kind, JoinKind::Inner));
+        if let Some(site) = joined_to_one_row(right, left, on).or_else(swapped) {
+            return sites.push(site);
+        }
+    }
     if let Rel::Insert { table, input, row, cols, .. } = rel
         && table.is_partitioned()
     {
-        let (mut row, mut input) = (row.clone(), &**input);
-        while let Rel::Project { input: below, exprs } = input {
-            let value = |id| exprs.iter().find(|(own, _)| *own == id).map(|(_, expr)| expr.clone());
-            (row, input) = (row.iter().map(|expr| expr.replace_columns(&value)).collect(), below);
-        }
+        let (row, input) = below_projections(row, input);
         let input =
             if let Rel::Values { cols, rows } = input { Some((cols.clone(), rows.clone())) } else { None };
         sites.push(Site::Insert { tree: table.clone(), cols: cols.clone(), row, input });
     }
     with_stack(|| rel.inputs().into_iter().for_each(|input| add_sites(input, sites)));
+}
+
+/// The site of a scan whose rows count only if they match one listed row, as in `MERGE … USING (VALUES ($1, $2))`.
+fn joined_to_one_row(scan: &Rel, other: &Rel, on: &[Expr]) -> Option<Site> {
+    let (Rel::Scan { table, cols, .. }, conds) = scan_and_filter(scan) else { return None };
+    if !table.is_partitioned() {
+        return None;
+    }
+    let (on, Rel::Values { cols: listed, rows }) = below_projections(on, other) else { return None };
+    let [row] = rows.as_slice() else { return None };
+    let value = |id| row.get(listed.iter().position(|own| *own == id)?).cloned();
+    let joined = on.iter().map(|cond| cond.replace_columns(&value));
+    let known = joined.filter(|cond| cond.volatility() != Volatility::Volatile);
+    Some(Site::Scan {
+        tree: table.clone(),
+        cols: cols.clone(),
+        conds: conds.iter().cloned().chain(known).collect(),
+    })
+}
+
+/// The first input of a relation that is no projection, and expressions over the relation as expressions over that.
+fn below_projections<'r>(above: &[Expr], mut rel: &'r Rel) -> (Vec<Expr>, &'r Rel) {
+    let mut above = above.to_vec();
+    while let Rel::Project { input, exprs } = rel {
+        let value = |id| exprs.iter().find(|(own, _)| *own == id).map(|(_, expr)| expr.clone());
+        above = above.iter().map(|expr| expr.replace_columns(&value)).collect();
+        rel = input;
+    }
+    (above, rel)
 }
 
 /// See [`Outline::is_steady`].
