@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use base::env::Rng;
-use storage::{CursorOptions, Engine as _, Space};
+use storage::{CursorOptions, Space};
 
 use crate::cluster::{Cluster, Settings};
 use crate::journal::Journal;
@@ -121,7 +121,8 @@ impl Check<'_> {
 
     fn has_secret(&self) -> storage::Result<bool> {
         for (_, disk) in self.cluster.disks() {
-            let mut cursor = disk.snapshot()?.cursor(Space::Mvcc, CursorOptions::default())?;
+            let mut cursor =
+                crate::disk::snapshot_with_blocks(disk)?.cursor(Space::Mvcc, CursorOptions::default())?;
             let mut more = cursor.seek_to_first()?;
             while more {
                 if cursor.value().windows(SECRET.len()).any(|bytes| bytes == SECRET.as_bytes()) {

@@ -195,13 +195,15 @@ impl Options {
             options =
                 options.get_options_from_string("memtable_insert_with_hint_prefix_extractor=capped:10")?;
         } else {
-            // After each deletion of a span, the next read sorts all such deletions in the memtable again. They are too
-            // small to fill it, and each dropped table makes one.
-            options = options.get_options_from_string("memtable_max_range_deletions=1000")?;
             // A file that is ingested while any snapshot is open gets a sequence number. By default RocksDB then writes it
             // again only to remove that number. So it would drop what snapshots have kept, but `reclaim` does that.
             options =
                 options.get_options_from_string(format!("bottommost_file_compaction_delay={}", u32::MAX))?;
+        }
+        if space != Space::Log {
+            // After each deletion of a span, the next read sorts all such deletions in the memtable again. They are too
+            // small to fill it, and each dropped table and each block of intents makes one.
+            options = options.get_options_from_string("memtable_max_range_deletions=1000")?;
         }
         options.set_compression_type(DBCompressionType::Lz4);
         options.set_level_compaction_dynamic_level_bytes(true);

@@ -118,7 +118,9 @@ impl Garbage {
 
     /// Finds the marks that an earlier run has left in the files.
     pub fn recall(&self, shared: &Shared) {
-        for file in shared.db.live_files().unwrap_or_default() {
+        let files = shared.db.live_files().unwrap_or_default();
+        let last_level = files.iter().map(|file| file.level).max().filter(|level| *level > 0);
+        for file in files {
             let space = Space::ALL.into_iter().find(|space| space.name() == file.column_family_name);
             if let (Some(space), Some(start), Some(end)) = (space, file.start_key, file.end_key)
                 && file.num_deletions > 0
@@ -126,7 +128,10 @@ impl Garbage {
                 let slice = Slice { space, start, end: [&end[..], &[0]].concat() };
                 // The marks of ranges are counted as one key each. A file that has little else is such a deletion.
                 let is_bare = 2 * file.num_deletions >= file.num_entries;
-                let bytes = if is_bare && file.num_deletions < KEYS_MIN { slice.bytes(shared) } else { 0 };
+                // The last level has marks only where a snapshot has kept the deleted data beside them.
+                let was_held = space == Space::Mvcc && Some(file.level) == last_level;
+                let is_garbage = (is_bare || was_held) && file.num_deletions < KEYS_MIN;
+                let bytes = if is_garbage { slice.bytes(shared) } else { 0 };
                 self.add(Deletion { slice, bytes, keys: file.num_deletions, sequence: 0 });
             }
         }

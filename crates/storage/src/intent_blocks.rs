@@ -75,7 +75,7 @@ impl BlockLimits {
 /// An engine that wraps another one, and stores the intents of a large prepare as one entry of it.
 pub struct IntentBlocks {
     inner: Arc<dyn Engine>,
-    limits: Option<BlockLimits>,
+    limits: BlockLimits,
     state: RwLock<Arc<State>>,
     /// Grows with each change of `state`, and is odd while that has a block or a change. So without large commits a
     /// read or a write takes no lock here.
@@ -98,6 +98,8 @@ impl IntentBlocks {
     /// # Errors
     /// If the blocks cannot be read.
     pub fn open(inner: Arc<dyn Engine>, limits: Option<BlockLimits>) -> Result<IntentBlocks> {
+        let none = || BlockLimits::new(ClusterVersion::new(Version::OLDEST), 0, &Registry::default());
+        let limits = limits.unwrap_or_else(none);
         let (lower, upper) = intent_blocks_span();
         let options = CursorOptions { bypass_cache: true, ..CursorOptions::within(lower, upper) };
         let mut cursor = inner.snapshot()?.cursor(Space::Local, options)?;
@@ -105,7 +107,7 @@ impl IntentBlocks {
         cursor.seek_to_first()?;
         while cursor.valid() {
             let number = decode_intent_block_key(cursor.key())?;
-            blocks.insert(Arc::new(Block::decode(number, cursor.value())?));
+            blocks.insert(Arc::new(Block::decode(number, cursor.value(), &limits.bytes)?));
             next_number = number.saturating_add(1);
             cursor.next()?;
         }
@@ -116,9 +118,6 @@ impl IntentBlocks {
     }
 
     fn publish(&self, next: State) {
-        if let Some(limits) = &self.limits {
-            limits.bytes.set(next.blocks.memory_bytes() as i64);
-        }
         let is_used = !next.blocks.is_empty() || next.change.is_some();
         let mut state = self.state.write();
         let epoch = (self.epoch.load(Ordering::SeqCst) | 1) + 1;
@@ -140,8 +139,7 @@ impl IntentBlocks {
 
     /// The memory that all blocks may have after a write.
     fn bytes_max(&self) -> usize {
-        let active = self.limits.as_ref().filter(|limits| limits.version.is_active(Version::RELEASE_0_5));
-        active.map_or(0, |limits| limits.bytes_max)
+        if self.limits.version.is_active(Version::RELEASE_0_5) { self.limits.bytes_max } else { 0 }
     }
 
     /// Whether the batch writes an entry of a block, or may make a new block.
@@ -155,8 +153,9 @@ impl IntentBlocks {
     fn write_with(&self, batch: &WriteBatch, write: impl FnOnce(&WriteBatch) -> Result<()>) -> Result<()> {
         let mut next_number = self.next_number.lock();
         let blocks = self.state.read().blocks.clone();
+        let memory = (&self.limits.bytes, self.bytes_max());
         let Some((rewritten, change)) =
-            rewrite::rewrite(&*self.inner, &blocks, batch, self.bytes_max(), &mut next_number)?
+            rewrite::rewrite(&*self.inner, &blocks, batch, memory, &mut next_number)
         else {
             drop(next_number);
             return write(batch);
@@ -165,10 +164,7 @@ impl IntentBlocks {
         self.publish(State { blocks: blocks.clone(), change: Some(change) });
         let written = write(&rewritten);
         self.publish(State { blocks: if written.is_ok() { after } else { blocks }, change: None });
-        if let (Ok(()), Some(limits)) = (&written, &self.limits) {
-            limits.intents.add(intents as u64);
-        }
-        written
+        written.inspect(|()| self.limits.intents.add(intents as u64))
     }
 }
 
@@ -254,13 +250,14 @@ impl Engine for IntentBlocks {
     }
 
     fn approximate_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64> {
-        self.inner.approximate_size(space, start, end)
+        // With them, a range splits while a large commit fills it.
+        let state = self.state_now().filter(|_| space == Space::Mvcc);
+        let in_blocks = state.map_or(0, |state| state.blocks.intent_bytes(start, end));
+        Ok(self.inner.approximate_size(space, start, end)? + in_blocks as u64)
     }
 
     fn unflushed_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64> {
-        let state = self.state_now().filter(|_| space == Space::Mvcc);
-        let in_blocks = state.map_or(0, |state| state.blocks.intent_bytes(start, end));
-        Ok(self.inner.unflushed_size(space, start, end)? + in_blocks as u64)
+        self.inner.unflushed_size(space, start, end)
     }
 
     fn reclaim(&self) -> Result<bool> {

@@ -443,7 +443,9 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let cache_bytes = self.engines.data.stats().block_cache_bytes_max;
         // From here on nothing may use the inner engine, which does not show the intents in blocks.
         let limits = BlockLimits::new(peers.network().version().clone(), cache_bytes, &self.metrics);
-        self.engines.data = Arc::new(IntentBlocks::open(self.engines.data.clone(), Some(limits))?);
+        let data = self.engines.data.clone();
+        let opening = self.env.run_blocking(move || IntentBlocks::open(data, Some(limits)));
+        self.engines.data = Arc::new(opening.await?);
         let store = Store::open(replica::Parts {
             env: self.env.child(),
             node: identity.node,

@@ -1,7 +1,7 @@
 //! MR2 and MR3: no row of a restricted place is ever on a disk of another region.
 
 use base::Span;
-use storage::{CursorOptions, Engine, MemEngine, Space, keys};
+use storage::{CursorOptions, MemEngine, Space, keys};
 
 use super::Disks;
 use crate::regions::{self, REGIONS};
@@ -26,7 +26,7 @@ pub fn resident(disks: &Disks<'_>) -> Result<(), String> {
 }
 
 fn search(data: &MemEngine, texts: &[String]) -> storage::Result<Option<String>> {
-    let snapshot = data.snapshot()?;
+    let snapshot = crate::disk::snapshot_with_blocks(data)?;
     let (start, end) = keys::mvcc_span(&Span::all());
     let mut cursor = snapshot.cursor(Space::Mvcc, CursorOptions::within(start, end))?;
     let mut more = cursor.seek_to_first()?;

@@ -11,6 +11,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::ops::Range;
 use std::sync::Arc;
 
+use base::metrics::Gauge;
 use bytes::Bytes;
 use imbl::OrdMap;
 
@@ -62,6 +63,14 @@ pub(super) struct Block {
     stored: Box<[u8]>,
     /// Where each intent begins in `stored`.
     starts: Box<[u32]>,
+    /// Counts its memory for as long as the engine or a snapshot has it.
+    memory: Gauge,
+}
+
+impl Drop for Block {
+    fn drop(&mut self) {
+        self.memory.add(-self.memory_bytes());
+    }
 }
 
 impl Block {
@@ -70,6 +79,7 @@ impl Block {
         number: u64,
         (shared, mark): (&[u8], &[u8]),
         intents: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+        memory: &Gauge,
     ) -> Block {
         let put = |stored: &mut Vec<u8>, field: &[u8]| {
             put_varint(stored, field.len());
@@ -83,10 +93,10 @@ impl Block {
             put(&mut stored, prefix);
             put(&mut stored, rest);
         }
-        Block { number, cuts: 0, stored: stored.into(), starts: starts.into() }
+        Block::counted(number, stored.into(), starts, memory)
     }
 
-    pub fn decode(number: u64, stored: &[u8]) -> Result<Block> {
+    pub fn decode(number: u64, stored: &[u8], memory: &Gauge) -> Result<Block> {
         let malformed = || Error::Corrupt("a block of intents is malformed, or has an unknown format".into());
         let mut input = stored.strip_prefix(&[FORMAT]).ok_or_else(malformed)?;
         take_pair(&mut input).ok_or_else(malformed)?;
@@ -98,7 +108,13 @@ impl Block {
                 return Err(malformed());
             }
         }
-        Ok(Block { number, cuts: 0, stored: stored.into(), starts: starts.into() })
+        Ok(Block::counted(number, stored.into(), starts, memory))
+    }
+
+    fn counted(number: u64, stored: Box<[u8]>, starts: Vec<u32>, memory: &Gauge) -> Block {
+        let block = Block { number, cuts: 0, stored, starts: starts.into(), memory: memory.clone() };
+        memory.add(block.memory_bytes());
+        block
     }
 
     pub fn stored(&self) -> &[u8] {
@@ -109,8 +125,8 @@ impl Block {
         self.starts.len()
     }
 
-    pub fn memory_bytes(&self) -> usize {
-        BLOCK_BYTES + self.stored.len() + size_of_val(&*self.starts)
+    fn memory_bytes(&self) -> i64 {
+        (BLOCK_BYTES + self.stored.len() + size_of_val(&*self.starts)) as i64
     }
 
     fn pair_at(&self, start: u32) -> (&[u8], &[u8]) {
@@ -159,7 +175,6 @@ pub(super) type Place<'a> = (&'a Arc<Block>, usize);
 #[derive(Clone, Default)]
 pub(super) struct Blocks {
     by_last: OrdMap<Bytes, Arc<Block>>,
-    memory_bytes: usize,
 }
 
 impl Blocks {
@@ -167,17 +182,11 @@ impl Blocks {
         self.by_last.is_empty()
     }
 
-    pub fn memory_bytes(&self) -> usize {
-        self.memory_bytes
-    }
-
     pub fn insert(&mut self, block: Arc<Block>) {
-        self.memory_bytes += block.memory_bytes();
         self.by_last.insert(Bytes::copy_from_slice(block.last_prefix()), block);
     }
 
     pub fn remove(&mut self, block: &Block) {
-        self.memory_bytes -= block.memory_bytes();
         self.by_last.remove(block.last_prefix());
     }
 
@@ -229,10 +238,9 @@ impl Blocks {
         }
     }
 
-    /// About the size that the intents in `[start, end)` would have in [`Space::Mvcc`].
+    /// About the stored size of the intents in `[start, end)` of [`Space::Mvcc`].
     pub fn intent_bytes(&self, start: &[u8], end: &[u8]) -> usize {
-        let average =
-            |block: &Block| block.stored.len() / block.count() + block.shared().0.len() + SUFFIX_LEN;
+        let average = |block: &Block| block.stored.len() / block.count();
         self.within(Space::Mvcc, start, end).map(|(block, places)| places.len() * average(block)).sum()
     }
 }
@@ -243,15 +251,17 @@ mod tests {
 
     #[test]
     fn the_format_keeps_its_bytes_and_damage_is_refused() {
+        let memory = Gauge::default();
         let intents: [(&[u8], &[u8]); 2] = [(b"a\0\0", b""), (b"b\0\0", b"row")];
         let stored = b"\x01\x02in\x03txn\x03a\0\0\0\x03b\0\0\x03row";
-        assert_eq!(Block::new(7, (b"in", b"txn"), intents.into_iter()).stored(), stored);
-        let block = Block::decode(7, stored).unwrap();
+        assert_eq!(Block::new(7, (b"in", b"txn"), intents.into_iter(), &memory).stored(), stored);
+        let block = Block::decode(7, stored, &memory).unwrap();
         assert_eq!([block.intent(0), block.intent(1)], intents);
         assert_eq!(block.value(Space::Mvcc, 1).concat(), b"inrow");
         assert_eq!(block.value(Space::Local, 1).concat(), b"txn");
         let damaged: [&[u8]; 4] =
             [b"\x02\0\0\x01a\0", &stored[..8], &stored[..15], b"\x01\0\0\x01b\0\x01a\0"];
-        assert!(damaged.iter().all(|stored| Block::decode(7, stored).is_err()));
+        assert!(damaged.iter().all(|stored| Block::decode(7, stored, &memory).is_err()));
+        assert_eq!(memory.get(), block.memory_bytes());
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use base::metrics::Gauge;
 use proto::Intent;
 use proto::wire::Durable as _;
 
@@ -46,9 +47,9 @@ pub(super) fn rewrite(
     engine: &dyn Engine,
     blocks: &Blocks,
     batch: &WriteBatch,
-    bytes_max: usize,
+    (memory, bytes_max): (&Gauge, usize),
     next_number: &mut u64,
-) -> Result<Option<(WriteBatch, Change)>> {
+) -> Option<(WriteBatch, Change)> {
     let mut rewrite = Rewrite {
         blocks: blocks.clone(),
         out: WriteBatch::new(),
@@ -57,6 +58,7 @@ pub(super) fn rewrite(
         loose: Vec::new(),
         new_intents: 0,
         next_number,
+        memory,
     };
     let ops: Vec<Op<'_>> = batch.iter().collect();
     let mut rest = ops.as_slice();
@@ -64,12 +66,12 @@ pub(super) fn rewrite(
         let prepare = Prepare::at_start_of(rest);
         let (taken, later) = rest.split_at(prepare.as_ref().map_or(1, |prepare| 2 * prepare.intents.len()));
         match prepare {
-            Some(prepare) if rewrite.add(engine, &prepare, bytes_max)? => {}
+            Some(prepare) if rewrite.add(engine, &prepare, bytes_max) => {}
             _ => taken.iter().for_each(|op| rewrite.pass(*op)),
         }
         rest = later;
     }
-    Ok(rewrite.finish())
+    rewrite.finish()
 }
 
 /// Enough intents for a block. They ascend, differ only in their values, and each is followed by its mark.
@@ -123,22 +125,23 @@ struct Rewrite<'a> {
     loose: Vec<&'a [u8]>,
     new_intents: usize,
     next_number: &'a mut u64,
+    memory: &'a Gauge,
 }
 
 impl<'a> Rewrite<'a> {
     /// Makes a block of a prepare, if that is allowed.
-    fn add(&mut self, engine: &dyn Engine, prepare: &Prepare<'_>, bytes_max: usize) -> Result<bool> {
+    fn add(&mut self, engine: &dyn Engine, prepare: &Prepare<'_>, bytes_max: usize) -> bool {
         let (first, last) = (prepare.intents[0].0, prepare.intents[prepare.intents.len() - 1].0);
         let bytes: usize = prepare.intents.iter().map(|(prefix, rest)| prefix.len() + rest.len()).sum();
-        let fits = self.blocks.memory_bytes() + bytes <= bytes_max
+        let fits = self.memory.get() as usize + bytes <= bytes_max
             && self.blocks.reaching(first).next().is_none_or(|next| last < next.prefix(0))
-            && (!self.has_intents(engine, first, last)? || planted::on(Bug::BlockHidesIntent));
+            && (self.has_intents(engine, first, last) == Ok(false) || planted::on(Bug::BlockHidesIntent));
         if fits {
             let shared = (prepare.shared.as_slice(), prepare.mark);
-            self.insert(Block::new(*self.next_number, shared, prepare.intents.iter().copied()));
+            self.insert(Block::new(*self.next_number, shared, prepare.intents.iter().copied(), self.memory));
             self.new_intents += prepare.intents.len();
         }
-        Ok(fits)
+        fits
     }
 
     /// BL2: whether the engine may have an intent between these prefixes. It would come back when a block above it
@@ -195,8 +198,12 @@ impl<'a> Rewrite<'a> {
         base::sometimes!("a block of intents was cut or resolved");
         let whole: Vec<usize> = (0..block.count()).filter(|at| gone[*at] == [false; 2]).collect();
         if whole.len() >= BLOCK_INTENTS_MIN.get() && block.cuts < CUTS_MAX {
-            let mut rest =
-                Block::new(*self.next_number, block.shared(), whole.iter().map(|at| block.intent(*at)));
+            let mut rest = Block::new(
+                *self.next_number,
+                block.shared(),
+                whole.iter().map(|at| block.intent(*at)),
+                self.memory,
+            );
             rest.cuts = block.cuts + 1;
             self.insert(rest);
             whole.into_iter().for_each(|at| gone[at] = [true; 2]);

@@ -231,7 +231,7 @@ fn a_large_commit_stores_only_its_versions_one_by_one() {
     written(&*engine, |batch| prepare(batch, 1, &all)).unwrap();
     assert_eq!((disk.dump(Space::Mvcc).len(), disk.dump(Space::Local).len()), (0, 1));
     let (start, end) = mvcc_span(&Span::all());
-    assert!(engine.unflushed_size(Space::Mvcc, &start, &end).unwrap() > 30_000);
+    assert!(engine.approximate_size(Space::Mvcc, &start, &end).unwrap() > 8_000);
     for (part, versions, blocks) in [(&all[..400], 400, 1), (&all[400..], 1_000, 0)] {
         written(&*engine, |batch| resolve(batch, &*engine.snapshot().unwrap(), part)).unwrap();
         assert_eq!((disk.dump(Space::Mvcc).len(), disk.dump(Space::Local).len()), (versions, blocks));
