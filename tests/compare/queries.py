@@ -233,15 +233,15 @@ class Queries:
         items = [self.window(type_, scope) if type_ in PEER_FUNCTIONS else self.expression(type_, scope, 1) for type_ in types]
         return sql("query", "SELECT $items FROM $source$where", items=named(items), source=source, where=self.where(scope, depth))
 
-    def window(self, type_: str, scope: Scope) -> Piece:
-        """A window function whose result does not depend on how rows were found."""
+    def window(self, type_: str, scope: Scope, key: Part = None) -> Piece:
+        """A window function whose result does not depend on how rows were found. `key` is its PARTITION BY."""
         order = order_of_rows(scope.columns)
         if order and self.one_in(2):
             functions, frames, order = ROW_FUNCTIONS, FRAMES, f", {order}"
         else:
             functions, frames, order = PEER_FUNCTIONS, PEER_FRAMES, ""
         function = self.fill("function", self.chance.choice(functions[type_]), scope, 0)
-        partition = optional("PARTITION BY $key ", key=self.expression(self.chance.choice(TYPES), scope, 1))
+        partition = optional("PARTITION BY $key ", key=key or self.expression(self.chance.choice(TYPES), scope, 1))
         return sql(type_, f"$function OVER ($partition$order{order}$frame)", function=function, partition=partition,
                    order=sql("order", "ORDER BY $key", key=self.expression("integer", scope, 1)),
                    frame=optional(self.chance.choice(frames)))

@@ -3,6 +3,7 @@
 from .pieces import Part, Piece, listed, optional, sql
 from .queries import Queries, Scope, named
 from .tables import TABLES, Column, columns_of
+from .templates import PEER_FUNCTIONS
 
 # The columns with small numbers at which an index begins.
 INDEXED = {"people": ["id", "boss"], "orders": ["id", "person"], "stock": ["id", "place"], "events": ["id", "person"]}
@@ -15,6 +16,8 @@ class Relations(Queries):
         columns = columns_of(table, name)
         if self.one_in(5):
             return self.first_ranks(f"{table} {name}", f"{name}.id", columns)
+        if self.one_in(4):
+            return self.report()
         joins, items = self.related(columns, self.chance.randint(1, 3))
         limit = optional(f" ORDER BY {name}.id LIMIT {self.chance.randint(1, 12)}") if self.one_in(2) else ""
         return sql("query", f"SELECT $items FROM {table} {name}$joins$where$limit", items=named([f"{name}.id", *items]),
@@ -31,6 +34,31 @@ class Relations(Queries):
         rows = f"SELECT $id AS c0, {rank}() OVER (PARTITION BY $group ORDER BY $key{order}{last}) AS c1 FROM {source}$where"
         bound = f"{self.chance.choice(['<', '<=', '='])} {self.chance.randint(0, 3)}"
         return sql("query", f"SELECT c0, c1 FROM ({rows}) {next(self.names)} WHERE c1 {bound}", **parts)
+
+    def report(self) -> Piece:
+        """Windows or groups by the first column of a primary key, which is the distribution column if tables lie in shards."""
+        name, result = next(self.names), next(self.names)
+        source: list[Part] = [f"stock {name}"]
+        columns, keys = columns_of("stock", name), [f"{name}.place"]
+        for table in self.chance.sample(["people", "orders", "events"], self.chance.choice([0, 0, 1, 2, 3])):
+            other, join = next(self.names), self.chance.choice(["JOIN", "JOIN", "LEFT JOIN", "RIGHT JOIN"])
+            source.append(f" {join} {table} {other} ON {other}.id = {self.number(columns) if table == 'events' else keys[0]}")
+            columns, keys = columns + columns_of(table, other), [*keys, f"{other}.id"]
+        scope, key = Scope(columns), self.chance.choice(keys)
+        types = self.chance.choices(list(PEER_FUNCTIONS), k=self.chance.randint(1, 3))
+        if self.one_in(2):
+            items, groups = [self.window(type_, scope, key) for type_ in types], ""
+        else:
+            items = [self.aggregate(type_, scope) for type_ in types]
+            groups = f" GROUP BY {key}, {self.number(columns)}" if self.one_in(2) else f" GROUP BY {key}"
+        rows = sql("rows", f"SELECT $items FROM $source$where{groups}", items=named([key, *items]),
+                   source=Piece("joins", source), where=self.where(scope, 0))
+        shown = Scope([Column(result, f"c{at}", type_) for at, type_ in enumerate(["integer", *types])])
+        output: Part = "*"
+        order = self.chance.choice(["", "", f" ORDER BY {', '.join(map(str, reversed(shown.columns)))} LIMIT 3"])
+        if self.one_in(3):
+            output, order = named(self.aggregate(type_, shown) for type_ in types), ""
+        return sql("query", f"SELECT $output FROM ($rows) {result}$where{order}", output=output, rows=rows, where=self.where(shown, 0))
 
     def related(self, columns: list[Column], depth: int) -> tuple[Piece, list[Part]]:
         """Joins that keep each row at most once, and what they and further subqueries show."""

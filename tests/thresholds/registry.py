@@ -10,8 +10,8 @@ from harness import ROOT, holdfast
 
 SEED = "HOLDFAST_TEST_THRESHOLD_SEED"
 PINS = "HOLDFAST_TEST_THRESHOLDS"
-# The pins that put all tables with a primary key into shards, and run even small joins there.
-IN_SHARDS = "test.forced_shard_count=5,pushdown.colocated_join_rows=0"
+# The pins that put all tables with a primary key into shards, and run even small joins, windows and groups there.
+IN_SHARDS = "test.forced_shard_count=5,pushdown.colocated_join_rows=0,pushdown.colocated_stage_rows=0"
 PAGE = ROOT / "docs/contributing/threshold-list.md"
 PAGE_HEAD = """\
 # List of thresholds
