@@ -42,6 +42,7 @@ IN_SHARDS = [
     JUMPS,
     HAVING,
     STAR,
+    f"SELECT max(gap), avg(gap) FROM (SELECT at - lag(at) {BY_ID} gap FROM sale) s",
     f"SELECT id, total FROM (SELECT id, sum(price) {BY_ID} total FROM sale) s ORDER BY total DESC NULLS LAST, id LIMIT 5",
     "SELECT sum(id * n) FROM (SELECT id, rank() OVER (PARTITION BY tenant ORDER BY name) n FROM sale) s",
     "SELECT sum(n) FROM (SELECT count(*) OVER (PARTITION BY tenant ORDER BY at RANGE '500 hours' PRECEDING) n FROM sale) s",

@@ -193,7 +193,7 @@ impl<'p> ColocatedPlan<'p> {
     fn add(&mut self, plan: &Plan, below: &mut ShardPipeline<'p>, cx: &Cx<'_>) -> Result<bool> {
         match &plan.kind {
             PlanKind::Filter { condition, .. } => below.add_filter(condition, cx),
-            PlanKind::Project { exprs, .. } => below.scan.add_projection(exprs, cx),
+            PlanKind::Project { exprs, .. } => below.add_projection(exprs, cx),
             PlanKind::Window { partition_by, order_by, calls, .. } => {
                 self.computed.push(node_id(plan));
                 below.add_window((partition_by.as_slice(), order_by.as_slice()), calls, cx)

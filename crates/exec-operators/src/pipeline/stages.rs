@@ -10,7 +10,7 @@ use sql_eval::program::{Output, Stage, TopN, WindowStage};
 use sql_eval::window::FrameUnit;
 
 use super::sent_table::SentTable;
-use super::{Pipeline, all_over_row, over_row};
+use super::{Pipeline, all_over_row, is_short, over_row};
 use crate::{Cx, node_id};
 
 /// After the first stage, the row of the pipeline is that of the last stage.
@@ -40,6 +40,17 @@ impl<'p> ShardPipeline<'p> {
         }
         let Some(condition) = over_row(condition, &self.scan.columns, cx)? else { return Ok(false) };
         self.stages.push(Stage::Filter(condition));
+        Ok(true)
+    }
+
+    /// Unlike a scan, a stage accounts for the values that it makes. So they may have any type.
+    pub fn add_projection(&mut self, exprs: &[Expr], cx: &Cx<'_>) -> Result<bool> {
+        if self.output.is_none() {
+            return self.scan.add_projection(exprs, cx);
+        }
+        let columns = all_over_row(exprs, &self.scan.columns, cx)?.filter(|all| all.iter().all(is_short));
+        let Some(columns) = columns else { return Ok(false) };
+        self.scan.columns = columns;
         Ok(true)
     }
 
