@@ -4,6 +4,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from . import routines
 from .answers import Answer, ask
 from .calls import SET_UP
 from .known import reason
@@ -61,6 +62,8 @@ class Reduction:
     def __str__(self) -> str:
         counts_calls = any("tick(" in str(statement) for statement in self.statements)
         set_up = [*SET_UP, "BEGIN"] if counts_calls else list(self.tables())
+        if any("tally" in str(statement) for statement in self.statements):
+            set_up = [*routines.SET_UP, "BEGIN"]
         script = "".join(f"{statement};\n" for statement in [*set_up, *self.statements])
         return f"{script}-- Holdfast:   {self.ours}\n-- PostgreSQL: {self.theirs}"
 

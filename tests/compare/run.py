@@ -6,12 +6,16 @@ import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 
+from . import routines
 from .answers import Answer, ask, connect, same
 from .calls import SET_UP, Calls
 from .changes import Changes
 from .known import reason
 from .reduce import Reduction
 from .tables import set_up
+
+# The share of transactions that run loops, functions and triggers.
+ROUTINES = 0.05
 
 
 class Servers:
@@ -20,7 +24,7 @@ class Servers:
     def __init__(self, holdfast: str, postgres: str, seed: int) -> None:
         self.urls, self.seed = (holdfast, postgres), seed
         self.connections = [connect(url) for url in self.urls]
-        for statement in [*set_up(seed), *SET_UP]:
+        for statement in [*set_up(seed), *SET_UP, *routines.SET_UP]:
             ours, theirs = self.ask(statement)
             assert not ours.code and not theirs.code, f"{statement}\n{ours}\n{theirs}"
 
@@ -58,7 +62,9 @@ def run(servers: Servers, seed: int, seconds: float, say: Callable[[str], object
     while time.monotonic() - begun < seconds:
         transactions += 1
         chance = random.Random(f"{seed}/{transactions}")
-        statements = Calls(chance).transaction() if chance.random() < calls else Changes(chance).transaction()
+        draw = chance.random()
+        maker = Calls if draw < calls else routines.Routines if draw > 1 - ROUTINES else Changes
+        statements = maker(chance).transaction()
         difference = servers.difference(statements)
         if not difference:
             continue

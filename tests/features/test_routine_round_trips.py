@@ -5,10 +5,10 @@ import asyncio
 from concurrent.futures import ThreadPoolExecutor
 
 import asyncpg
-import psycopg
 import pytest
 
 from harness import eventually, psql
+from harness.far import await_waiter, database_of, session_at, start_trio
 
 SCHEMA = """
     CREATE TABLE item (id int PRIMARY KEY, price int);
@@ -73,6 +73,7 @@ SCHEMA = """
     ANALYZE;
 """
 SIXTY = "FROM generate_series(1, 60) g"
+LEVELS = ["default", "REPEATABLE READ", "READ COMMITTED"]
 PRICES = "SELECT sum(id * price) FROM item"
 # The name, the most round trips, and the statement.
 STATEMENTS = [
@@ -88,7 +89,6 @@ STATEMENTS = [
     ("updates for some rows", 10, f"INSERT INTO sale SELECT 1000 + g, g, NULL, g % 2 * 500 {SIXTY}; {PRICES}"),
     ("changes in a function", 9, f"DO $$ BEGIN PERFORM take(g) {SIXTY}; END $$; {PRICES}"),
 ]
-READ_COMMITTED = "SET isolation_levels = 'postgresql'"
 HOLDS = {
     "row": "SELECT FROM gate FOR UPDATE",
     "advisory": "SELECT pg_advisory_xact_lock(7)",
@@ -100,16 +100,8 @@ HOLDS = {
 
 @pytest.fixture(scope="module")
 def shop(trio):
-    psql(trio[0].url(), "-c", "CREATE DATABASE routines")
-    psql(trio[0].url("routines"), stdin=SCHEMA)
-    yield [node.url("routines") for node in trio]
-    psql(trio[0].url(), "-c", "DROP DATABASE routines")
-
-
-def session_at(url, level=READ_COMMITTED):
-    session = psycopg.connect(url, autocommit=True)
-    session.execute(level)
-    return session
+    with database_of(trio, "routines", SCHEMA) as urls:
+        yield urls
 
 
 def after_a_wait(urls, holder, waiter):
@@ -119,7 +111,7 @@ def after_a_wait(urls, holder, waiter):
         with near.transaction():
             near.execute(holder)
             waiting = pool.submit(lambda: far.execute(waiter).fetchall())
-            eventually(lambda: psql(urls[0], "-c", "SELECT count(*) FROM pg_locks WHERE NOT granted").strip() != "0")
+            await_waiter(urls[0])
         return waiting
 
 
@@ -140,7 +132,7 @@ def stale_prices(urls, waits):
     return sum(price > 0 for (price,) in rows)
 
 
-@pytest.mark.parametrize("level", ["RESET isolation_levels", READ_COMMITTED], ids=["serializable", "read_committed"])
+@pytest.mark.parametrize("level", LEVELS)
 def test_routines_need_no_round_trip_for_each_row(shop, level):
     wrong = {}
     with session_at(shop[0], level) as near, session_at(shop[1], level) as far:
@@ -156,14 +148,8 @@ def test_routines_need_no_round_trip_for_each_row(shop, level):
 # Sixty calls need more than seven keys, and one call of `take` locks two rows.
 @pytest.mark.parametrize("pin", ["read_ahead.locked_keys=7", "read_ahead.locks_of_row=1"])
 def test_routines_with_too_many_locks_to_take_ahead_give_the_same_results(cluster, pin):
-    pins = {"HOLDFAST_TEST_THRESHOLDS": f"*=default,{pin}", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}
-    nodes = cluster(3, localities=["zone=a", "zone=b", "zone=c"], env=pins)
-    nodes.await_replicas()
-    eventually(lambda: all(node.metrics()["holdfast_cluster_version"] >= 8 for node in nodes))
-    first = nodes.index(nodes.pin_leases())
-    urls = [nodes[first].url(), nodes[first - 1].url()]
-    psql(urls[0], stdin=SCHEMA)
-    for level in ["RESET isolation_levels", READ_COMMITTED]:
+    urls = start_trio(cluster, SCHEMA, pin=pin)
+    for level in ["default", "READ COMMITTED"]:
         with session_at(urls[0], level) as near, session_at(urls[1], level) as far:
             for name, _, statement in STATEMENTS:
                 # The first run finds the ranges.
@@ -183,11 +169,7 @@ def test_calls_after_a_wait_see_what_the_holder_has_committed(shop, waits):
     ("UnusedLockAheadStays", lambda urls: left_free(urls) < 70),
 ], ids=["snapshot", "lock"])
 def test_a_planted_bug_is_found(cluster, bug, shows):
-    nodes = cluster(3, localities=["zone=a", "zone=b", "zone=c"], env={"HOLDFAST_TEST_PLANT": bug})
-    nodes.await_replicas()
-    first = nodes.index(nodes.pin_leases())
-    urls = [nodes[first].url(), nodes[first - 1].url()]
-    psql(urls[0], stdin=SCHEMA)
+    urls = start_trio(cluster, SCHEMA, bug=bug)
     eventually(lambda: shows(urls))
 
 
@@ -202,7 +184,7 @@ def test_a_trigger_that_waits_holds_no_rows_of_later_calls(shop, amount, holder)
         with near.transaction():
             near.execute(holder)
             waiting = pool.submit(far.execute, f"INSERT INTO sale SELECT -g, g, NULL, CASE g WHEN 10 THEN {amount} ELSE 500 END {SIXTY}")
-            eventually(lambda: psql(shop[0], "-c", "SELECT count(*) FROM pg_locks WHERE NOT granted").strip() != "0")
+            await_waiter(shop[0])
             assert free_items(shop[0]) == 100 - 9
         assert waiting.result().rowcount == 60
 
@@ -214,7 +196,7 @@ def test_a_trigger_waits_for_a_held_row_in_its_turn(shop):
     psql(shop[0], "-c", "UPDATE item SET price = id; DELETE FROM sale")
 
 
-@pytest.mark.parametrize("level", ["RESET isolation_levels", READ_COMMITTED], ids=["serializable", "read_committed"])
+@pytest.mark.parametrize("level", LEVELS)
 def test_a_function_that_only_locks_some_rows_commits(shop, level):
     with session_at(shop[1], level) as far, far.transaction():
         far.execute(PRICES)
@@ -222,14 +204,14 @@ def test_a_function_that_only_locks_some_rows_commits(shop, level):
         assert free_items(shop[0]) == 70
 
 
-@pytest.mark.parametrize("level", ["RESET isolation_levels", READ_COMMITTED], ids=["serializable", "read_committed"])
+@pytest.mark.parametrize("level", LEVELS)
 def test_a_trigger_locks_its_row_after_the_parent(shop, level):
     with session_at(shop[0]) as near, session_at(shop[1], level) as far, ThreadPoolExecutor(1) as pool, far.transaction(force_rollback=True):
         far.execute(PRICES)
         with near.transaction():
             near.execute("SELECT FROM basket WHERE id = 60 FOR UPDATE")
             waiting = pool.submit(far.execute, f"INSERT INTO sale SELECT -g, g, 30 + g, 500 {SIXTY}")
-            eventually(lambda: psql(shop[0], "-c", "SELECT count(*) FROM pg_locks WHERE NOT granted").strip() != "0")
+            await_waiter(shop[0])
             assert free_items(shop[0]) == 100 - 29
         assert waiting.result().rowcount == 60
 
@@ -273,7 +255,7 @@ def test_each_fetch_of_a_cursor_calls_with_a_new_snapshot(shop):
 def test_each_execute_of_a_portal_calls_with_a_new_snapshot(shop):
     async def prices(near):
         far = await asyncpg.connect(shop[1])
-        await far.execute(READ_COMMITTED)
+        await far.execute("SET isolation_levels = 'postgresql'")
         async with far.transaction():
             portal = await far.cursor(f"SELECT price_of(g) {SIXTY}")
             rows = await portal.fetch(3)

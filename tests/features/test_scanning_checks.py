@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
-from harness import eventually, psql
+from harness.far import LEVELS, await_waiter, database_of, session_at, start_trio
 
 SCHEMA = """
     CREATE EXTENSION btree_gist;
@@ -38,21 +38,12 @@ FAILURES = [
     ("23503", "DELETE FROM room WHERE lower(open) = 20 OR id = 50"),
     ("23505", "UPDATE seat SET place = least(place + 1, 60)"),
 ]
-LEVELS = ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED"]
 
 
 @pytest.fixture(scope="module")
 def hotel(trio):
-    psql(trio[0].url(), "-c", "CREATE DATABASE hotel")
-    psql(trio[0].url("hotel"), stdin=SCHEMA)
-    yield [node.url("hotel") for node in trio]
-    psql(trio[0].url(), "-c", "DROP DATABASE hotel")
-
-
-def session_at(url, level="READ COMMITTED"):
-    session = psycopg.connect(url, autocommit=True)
-    session.execute(f"SET isolation_levels = 'postgresql'; SET default_transaction_isolation = '{level}'")
-    return session
+    with database_of(trio, "hotel", SCHEMA) as urls:
+        yield urls
 
 
 def outcome(session, statement):
@@ -84,14 +75,9 @@ def test_errors_are_those_of_the_node_that_leads(hotel, level):
 
 def test_checks_in_several_batches_have_the_same_outcomes(cluster):
     # Sixty rows are eight full batches and a short one.
-    pins = {"HOLDFAST_TEST_THRESHOLDS": "*=default,sql.scanning_checks=7", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}
-    nodes = cluster(3, localities=["zone=a", "zone=b", "zone=c"], env=pins)
-    nodes.await_replicas()
-    eventually(lambda: all(node.metrics()["holdfast_cluster_version"] >= 8 for node in nodes))
-    first = nodes.index(nodes.pin_leases())
-    psql(nodes[first].url(), stdin=SCHEMA)
+    urls = start_trio(cluster, SCHEMA, pin="sql.scanning_checks=7")
     for level in LEVELS:
-        with session_at(nodes[first].url(), level) as near, session_at(nodes[first - 1].url(), level) as far:
+        with session_at(urls[0], level) as near, session_at(urls[1], level) as far:
             for _, statement in STATEMENTS:
                 # The first run finds the ranges.
                 assert [outcome(far, statement)[1] for _ in range(2)] == [60, 60], (level, statement)
@@ -111,7 +97,7 @@ def test_a_batch_waits_for_a_rival_and_sees_its_commit(hotel, holder, waiter, co
         with near.transaction():
             near.execute(holder)
             waiting = pool.submit(outcome, far, waiter)
-            eventually(lambda: psql(hotel[0], "-c", "SELECT count(*) FROM pg_locks WHERE NOT granted").strip() != "0")
+            await_waiter(hotel[0])
             if waiter == NEW_ROOMS:
                 # The waiter has not got to this room, so this is no deadlock.
                 near.execute("INSERT INTO room VALUES (50, '[45,55)')")

@@ -1,0 +1,43 @@
+"""Three nodes of which the first leads all ranges, for tests of what goes through one of the others."""
+
+import contextlib
+from collections.abc import Callable, Iterator, Sequence
+
+import psycopg
+
+from . import Cluster, Node, eventually, psql
+
+LEVELS = ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED"]
+
+
+@contextlib.contextmanager
+def database_of(nodes: Sequence[Node], name: str, schema: str) -> Iterator[list[str]]:
+    """A new database with this schema; its URL at each node."""
+    psql(nodes[0].url(), "-c", f"CREATE DATABASE {name}")
+    psql(nodes[0].url(name), stdin=schema)
+    yield [node.url(name) for node in nodes]
+    psql(nodes[0].url(), "-c", f"DROP DATABASE {name}")
+
+
+def start_trio(cluster: Callable[..., Cluster], schema: str, *, pin: str = "", bug: str = "") -> list[str]:
+    """Starts three nodes with a pinned threshold or a planted bug. The URLs of the one that leads, and of another."""
+    pins = {"HOLDFAST_TEST_THRESHOLDS": f"*=default,{pin}", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}
+    nodes = cluster(3, localities=["zone=a", "zone=b", "zone=c"], env=pins if pin else {"HOLDFAST_TEST_PLANT": bug})
+    nodes.await_replicas()
+    eventually(lambda: all(node.metrics()["holdfast_cluster_version"] >= 8 for node in nodes))
+    first = nodes.index(nodes.pin_leases())
+    psql(nodes[first].url(), stdin=schema)
+    return [nodes[first].url(), nodes[first - 1].url()]
+
+
+def session_at(url: str, level: str = "READ COMMITTED") -> psycopg.Connection:
+    """A connection whose transactions have this level, as PostgreSQL defines it. With "default" it asks for none."""
+    session = psycopg.connect(url, autocommit=True)
+    if level != "default":
+        session.execute(f"SET isolation_levels = 'postgresql'; SET default_transaction_isolation = '{level}'")
+    return session
+
+
+def await_waiter(url: str) -> None:
+    """Waits until a transaction waits for a lock."""
+    eventually(lambda: psql(url, "-c", "SELECT count(*) FROM pg_locks WHERE NOT granted").strip() != "0")
