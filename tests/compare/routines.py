@@ -45,6 +45,7 @@ FORMS = {
         "INSERT INTO tally_names (name, n) VALUES ($key, b) ON CONFLICT (name) DO UPDATE SET n = tally_names.n + 1;",
         "INSERT INTO tally_names (name, n) SELECT $key, a ON CONFLICT (name) DO NOTHING;",
         "UPDATE tally SET n = n + b WHERE id = $key; s := s + FOUND::int;",
+        "IF NOT EXISTS (SELECT FROM tally WHERE id = a) THEN INSERT INTO tally VALUES (a, b); END IF;",
         "DELETE FROM tally WHERE id = $key;",
         "DELETE FROM tally_names WHERE name = ($key)::text;",
         "PERFORM FROM tally WHERE id = $key FOR UPDATE;",

@@ -17,6 +17,7 @@ SCHEMA = """
     CREATE TABLE named (id serial PRIMARY KEY, item int UNIQUE, amount int);
     CREATE TABLE sale (id int PRIMARY KEY, item int, kind text);
     CREATE TABLE log (id serial PRIMARY KEY, item int);
+    CREATE TABLE done (id int PRIMARY KEY);
     INSERT INTO item SELECT g, g FROM generate_series(1, 100) g;
     INSERT INTO total SELECT g, g FROM generate_series(1, 100) g;
     INSERT INTO named (item, amount) SELECT g, g FROM generate_series(1, 100) g;
@@ -62,6 +63,8 @@ STATEMENTS = [
     (8, block("s := s + add(r.other);", ROWS)),
     (8, block("INSERT INTO total VALUES (r.other + 30, 1) ON CONFLICT (item) DO UPDATE SET amount = 0;", ROWS)),
     (8, block(f"{UPDATE} INSERT INTO log (item) VALUES (i);")),
+    (8, block(f"INSERT INTO done VALUES (i); {UPDATE}")),
+    (8, block("INSERT INTO log (item) VALUES (i); PERFORM add(i);")),
     (8, block(UPDATE, "FOREACH i IN ARRAY ARRAY(SELECT generate_series(1, 90, 2))")),
     (8, block(f"{UPDATE} EXIT WHEN i = 40;")),
     (8, block("INSERT INTO sale VALUES (i, i, 'update');")),
@@ -147,6 +150,32 @@ def test_a_loop_that_waits_holds_no_keys_of_later_rounds_and_then_sees_the_commi
             await_waiter(shop[0])
             assert free_keys(shop[0]) == 16
         assert waiting.result()[1] == [[(1 + 2 + 3 + 4,)]]
+        near.execute("UPDATE item SET price = id")
+
+
+@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize("key", ["2 * i", "s"], ids=["guessed", "computed"])
+def test_a_round_waits_for_its_key_before_it_locks_its_row(shop, level, key):
+    loop = block(f"s := 2 * i; INSERT INTO done VALUES ({key}); PERFORM add(i);", "FOR i IN 91..110")
+    with session_at(shop[0]) as near, session_at(shop[1], level) as far, ThreadPoolExecutor(1) as pool:
+        run(far, loop)
+        with near.transaction(force_rollback=True):
+            near.execute("INSERT INTO done VALUES (2 * 92)")
+            waiting = pool.submit(run, far, loop, "SELECT count(*) FROM done")
+            await_waiter(shop[0])
+            assert free_keys(shop[0]) == 19
+        assert waiting.result()[1] == [[(20,)]]
+
+
+def test_a_round_can_poll_for_a_transaction_that_needs_a_later_row(shop):
+    poll = "IF i = 2 THEN PERFORM nextval('polls'); WHILE price_of(10) > 0 LOOP END LOOP; END IF;"
+    with session_at(shop[0]) as near, session_at(shop[1]) as far, ThreadPoolExecutor(1) as pool:
+        near.execute("CREATE SEQUENCE polls")
+        far.execute(f"SET statement_timeout = '60s'; {CONTENTS}")
+        waiting = pool.submit(run, far, block(f"{poll} {UPDATE}"), "SELECT price FROM item WHERE id = 10")
+        eventually(lambda: near.execute("SELECT is_called FROM polls").fetchone()[0])
+        near.execute("UPDATE item SET price = 0 WHERE id = 10")
+        assert waiting.result()[1] == [[(1,)]]
         near.execute("UPDATE item SET price = id")
 
 

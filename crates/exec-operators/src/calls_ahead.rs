@@ -23,9 +23,9 @@ use txn::SnapshotRule;
 
 pub use self::rounds::RoundsAhead;
 use super::ahead::{self, FIRST_WINDOW, ROUNDS_MAX};
-use super::dml::arbiters::guessed::Upsert;
+use super::dml::arbiters::guessed::RowInsert;
 use super::dry_run::Stage;
-use super::{BATCH_ROWS, Cx};
+use super::{BATCH_BYTES, BATCH_ROWS, Cx};
 
 base::threshold! {
     /// If several columns of a row have the value of a routine's parameter, so many of them are tried for the next rows.
@@ -86,16 +86,24 @@ pub(crate) fn end_row(cx: &mut Cx<'_>) {
 /// A query begins while a row is watched.
 pub(super) fn note(query: &Arc<Query>, cx: &mut Cx<'_>) {
     let has_scan = || query.nodes().iter().any(|plan| matches!(plan.kind, PlanKind::Scan(_)));
-    let locks = query.writes && (has_scan() || Upsert::of(query).is_some());
+    let locks = query.writes && (has_scan() || is_upsert(query));
     let is_far = || ahead::reads_plainly(cx) && query.plans().any(|plan| ahead::reads_far(plan, cx));
-    if !locks && !is_far() {
+    let inserts = query.writes && !locks && RowInsert::of(query).is_some();
+    if !locks && !inserts && !is_far() {
         return;
     }
     let (read_ts, state) = (cx.tx.read_ts(), &*cx.state);
     let Some(watched) = &mut cx.tx.reads.watched else { return };
-    let noted = if locks { &mut watched.locking } else { &mut watched.queries };
+    let noted = if locks {
+        watched.inserts_before_lock = watched.inserts.len();
+        &mut watched.locking
+    } else if inserts {
+        &mut watched.inserts
+    } else {
+        &mut watched.queries
+    };
     if noted.len() >= QUERIES_MAX.get() {
-        watched.has_many_locks |= locks;
+        watched.ends_locks |= locks;
         return;
     }
     noted.push(WatchedQuery {
@@ -105,6 +113,10 @@ pub(super) fn note(query: &Arc<Query>, cx: &mut Cx<'_>) {
         rows_wanted: state.rows_wanted,
         read_ts,
     });
+}
+
+fn is_upsert(query: &Query) -> bool {
+    RowInsert::of(query).is_some_and(|insert| insert.has_conflict_clause())
 }
 
 impl CallsAhead {
@@ -173,7 +185,17 @@ impl CallsAhead {
             let rows = std::iter::once(row).chain(later.iter().copied().take(self.window_rows(cx)));
             let mut stage = Stage::new(cx.state);
             let dry = stage.enter(cx);
-            rows.map(|row| [dry.values(&arguments, row).as_slice(), row].concat()).collect()
+            let (mut all, mut bytes) = (Vec::new(), 0);
+            for row in rows {
+                let values: Vec<Datum> = [dry.values(&arguments, row).as_slice(), row].concat();
+                bytes += values.iter().map(Datum::memory_size).sum::<usize>();
+                all.push(values);
+                // No account knows this memory.
+                if bytes >= BATCH_BYTES.get() {
+                    break;
+                }
+            }
+            all
         };
         let all: Vec<&[Datum]> = all.iter().map(Vec::as_slice).collect();
         self.read_ahead(all[0], &all[1..], cx).await;
@@ -258,9 +280,8 @@ fn has_own_snapshots(watched: &WatchedQueries, cx: &Cx<'_>) -> bool {
 
 /// Locks ahead end when rows go to the client, so a query keeps its rows meanwhile. A cursor cannot.
 fn may_lock(watched: &WatchedQueries, cx: &Cx<'_>) -> bool {
-    let has_keys =
-        !watched.locks.is_empty() || watched.locking.iter().any(|it| Upsert::of(&it.query).is_some());
-    has_keys && !watched.has_many_locks && !cx.state.is_fetched_in_parts
+    let has_keys = !watched.locks.is_empty() || watched.locking.iter().any(|it| is_upsert(&it.query));
+    has_keys && !watched.ends_locks && !cx.state.is_fetched_in_parts
 }
 
 /// A query with its parameters.

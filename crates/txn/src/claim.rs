@@ -65,6 +65,11 @@ impl Claims {
         self.parents.clear();
     }
 
+    /// Gives back the room of claims that were never needed.
+    pub fn refund(&mut self, count: usize) {
+        self.count = self.count.saturating_sub(count);
+    }
+
     /// The INSERT that follows need not ask for these keys.
     pub fn keep_last(&mut self, absent: Vec<Key>, read_ts: Timestamp) {
         self.last = (absent, read_ts);

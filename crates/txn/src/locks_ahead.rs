@@ -10,6 +10,7 @@
 mod claims;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
@@ -20,6 +21,9 @@ use crate::error::Error;
 use crate::isolation::SnapshotRule;
 use crate::planted::{self, Bug};
 use crate::transaction::Transaction;
+
+/// No statement begins with older ones. A routine may poll for the commit of a transaction that waits for one of them.
+const AGE_MAX: Duration = Duration::from_secs(1);
 
 /// Keys that are to get the same lock ahead.
 pub struct WantedLocks {
@@ -95,10 +99,12 @@ impl Transaction {
         self.end_locks_ahead().await;
         let (number, mut wanted) = (self.locks.numbering.fresh(), VecDeque::from(wanted));
         let (_refusal, mut groups, mut asked) = (self.refuse_wide_reads(), Vec::new(), Vec::new());
+        let claims = self.claim_mark();
         while let Some(WantedLocks { lock, keys, rows }) = wanted.pop_front() {
             let Some(group) = self.try_group(lock, keys, number, &mut asked).await else {
                 self.level.has_lost_row = false;
                 self.give_up_locks(asked, number).await;
+                self.refund_claims(claims);
                 return false;
             };
             if let Some(WantedRows { lock, row_of }) = rows {
@@ -160,6 +166,13 @@ impl Transaction {
     #[inline]
     pub fn has_locks_ahead(&self) -> bool {
         self.ahead.locks.is_some()
+    }
+
+    /// Whether they must end before the next statement of a routine.
+    #[inline]
+    pub fn has_old_locks_ahead(&self) -> bool {
+        let is_old = |held_at: Timestamp| held_at.add(AGE_MAX).wall <= self.coordinator.clock.physical();
+        self.ahead.locks.as_ref().is_some_and(|ahead| is_old(ahead.held_at))
     }
 
     /// What [`Transaction::get`] would do, if all these keys were locked ahead with this lock.
@@ -241,6 +254,9 @@ impl Transaction {
                 self.holds.renew_from(ahead.holds_mark, held_at);
                 let keys: Vec<Key> = all(true).cloned().chain(unused).collect();
                 self.give_up_locks(keys, ahead.number).await;
+            }
+            for group in ahead.groups.iter().filter(|group| group.lock.purpose == LockPurpose::Claim) {
+                self.locks.claims.refund(group.rows.len() - group.used(false).count());
             }
             if !self.validates_statement() {
                 let mark = self.guard_mark();

@@ -10,7 +10,7 @@ use txn::WantedLocks;
 
 use super::alike;
 use crate::Cx;
-use crate::dml::arbiters::guessed::Upsert;
+use crate::dml::arbiters::guessed::RowInsert;
 use crate::dry_run::Stage;
 
 /// The keys for each kind of lock. `None` unless the parameters of the watched statements explain all their locks: any
@@ -26,7 +26,7 @@ pub(super) fn guess(
     let mut wanted = Vec::new();
     for query in &watched.locking {
         let runs = alike(query, row, later);
-        if let Some(upsert) = Upsert::of(&query.query) {
+        if let Some(upsert) = RowInsert::of(&query.query) {
             let runs = runs.into_iter().map(|(_, params)| params);
             wanted.push(upsert.wanted(runs, KEYS_MAX.get(), dry.context_of(query))?);
             continue;
@@ -49,6 +49,12 @@ pub(super) fn guess(
                 None => groups.push((lock, keys.iter().cloned().collect())),
             }
         }
+    }
+    // Their checks would have to come before each use of a lock (W9).
+    for query in &watched.inserts[..watched.inserts_before_lock] {
+        let runs = alike(query, row, later).into_iter().map(|(_, params)| params);
+        let insert = RowInsert::of(&query.query)?;
+        wanted.extend(insert.wanted(runs, KEYS_MAX.get(), dry.context_of(query)));
     }
     drop(dry);
     let groups = groups.into_iter().filter(|(_, keys)| !keys.is_empty());

@@ -38,17 +38,21 @@ impl RoundsAhead {
         }))
     }
 
-    /// Returns whether the round is watched.
+    /// Returns whether the round is watched, or is the last of its window.
     pub fn before_round(&mut self, has_later: bool, tx: &mut Tx) -> bool {
         if self.has_worked_ahead {
             tx.end_row_of_calls();
         }
         self.calls.before_row(usize::from(has_later), tx);
-        self.calls.is_watching()
+        self.calls.is_watching() || self.calls.window.is_some() && self.calls.rows >= self.calls.due
     }
 
-    /// After a watched round: for how many later ones to call [`RoundsAhead::read_ahead`], if at all.
-    pub fn rounds_wanted(&mut self, tx: &mut Tx) -> Option<usize> {
+    /// After such a round: for how many later ones to call [`RoundsAhead::read_ahead`], if at all.
+    pub async fn rounds_wanted(&mut self, tx: &mut Tx) -> Option<usize> {
+        if !self.calls.is_watching() {
+            tx.txn.end_locks_ahead().await;
+            return None;
+        }
         if tx.reads.watched.as_ref().is_some_and(|watched| !watched.is_empty()) {
             return Some(BATCH_ROWS.get().min(self.calls.rows_max.unwrap_or(usize::MAX)));
         }

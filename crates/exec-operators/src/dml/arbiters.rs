@@ -13,7 +13,7 @@ use exec_state::kv::TrySize;
 use proto::{LockOptions, LockPurpose};
 use sql::plan::{OnConflict, RowLock};
 
-use super::insert::arbiter_keys;
+use super::insert::{arbiter_keys, arbiter_of};
 use super::{RowWriter, claims, key_locks, unique};
 use crate::Cx;
 
@@ -43,10 +43,7 @@ impl Arbiters {
         conflict: &OnConflict,
         cx: &Cx<'_>,
     ) -> Option<Box<Arbiters>> {
-        let (arbiter, updates) = match conflict {
-            OnConflict::Nothing(index) => (*index, false),
-            OnConflict::Update { index, .. } => (Some(*index), true),
-        };
+        let (arbiter, updates) = (arbiter_of(conflict), matches!(conflict, OnConflict::Update { .. }));
         let mut all = Vec::new();
         for row in rows {
             let keys = cx.guess(|cx| keys_of(writer, row, arbiter, cx)).unwrap_or_default();

@@ -26,6 +26,16 @@ pub(super) struct KeySource {
     pub index: Option<usize>,
 }
 
+impl KeySource {
+    /// Whether it is a primary key that the table draws, unless a statement gives one.
+    pub fn is_drawn(self, layout: &TableLayout) -> bool {
+        let columns = || layout.key_ordinals.iter().map(|at| &layout.table.columns[*at]);
+        self.index.is_none()
+            && (columns().any(|column| column.owned_sequence.is_some() || column.hidden)
+                || columns().all(|column| column.default.is_some()))
+    }
+}
+
 pub(super) fn options(lock: RowLock, cx: &Cx<'_>) -> LockOptions {
     lock_options(lock, LockWaitPolicy::Block, cx)
 }
@@ -97,6 +107,9 @@ pub(super) async fn require_absent(
     rows: &[&[Datum]],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
+    if writer.is_plain_insert && cx.tx.may_use_locks_ahead() {
+        use_guesses(&writer.layout, keys, sources, cx)?;
+    }
     if cx.tx.postpones(keys)
         && !writer.is_filling()
         && boxed(postponed::unique_keys(&writer.layout, keys, sources, rows, cx)).await?
@@ -126,6 +139,17 @@ pub(super) async fn require_absent(
         sources.iter().zip(&found).filter(|(_, value)| value.is_some()).map(|(source, _)| *source).min();
     let Some(KeySource { row, index }) = taken else { return Ok(()) };
     Err(cx.waiting(|cx| writer.unique_violation(rows[row], index, cx)).await?)
+}
+
+/// Absent keys that were [claimed ahead](super::arbiters::guessed) need no check. A drawn one is seldom among them.
+fn use_guesses(layout: &TableLayout, keys: &[Key], sources: &[KeySource], cx: &mut Cx<'_>) -> Result<()> {
+    let lock = options(RowLock::NoKeyUpdate, cx).with_purpose(LockPurpose::Claim);
+    if cx.tx.claimed_by_guess(keys, lock)?.is_some() {
+        return Ok(());
+    }
+    let given = keys.iter().zip(sources).filter(|(_, source)| !source.is_drawn(layout));
+    let given: Vec<Key> = given.map(|(key, _)| key.clone()).collect();
+    cx.tx.claimed_by_guess(&given, lock).map(drop)
 }
 
 /// See [`txn::Transaction::announce`].

@@ -46,6 +46,10 @@ impl Constraint for UniqueRows {
     fn row_of(&self, position: usize, value: &Bytes) -> Option<Key> {
         claims::row_of_entry(&self.layout, self.sources[position].index?, &self.keys[position], value).ok()
     }
+
+    fn has_drawn_keys(&self) -> bool {
+        self.sources.iter().all(|source| source.is_drawn(&self.layout))
+    }
 }
 
 struct ReferencingRows(Vec<Check>, Option<Arc<EntryRows>>);

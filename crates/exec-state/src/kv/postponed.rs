@@ -34,6 +34,11 @@ pub trait Constraint: Send + Sync {
     fn row_of(&self, _position: usize, _value: &Bytes) -> Option<Key> {
         None
     }
+
+    /// Whether its keys are drawn, as from a sequence, so that no other transaction is about to write them.
+    fn has_drawn_keys(&self) -> bool {
+        false
+    }
 }
 
 /// The statement that a check belongs to.
@@ -63,6 +68,8 @@ pub(crate) struct Postponed {
     are_of_earlier_rows: bool,
     /// One of them may lock the target of a foreign key.
     has_locking: bool,
+    /// One of the present row, made beside locks ahead, is for a unique key that may have a rival.
+    may_have_rival: bool,
 }
 
 struct PostponedCheck {
@@ -118,6 +125,11 @@ impl Postponed {
         self.has_locking && !self.checks.is_empty()
     }
 
+    /// Whether a check that waits may have to wait for a transaction with the same key.
+    pub(super) fn may_meet_rival(&self) -> bool {
+        self.may_have_rival && !self.checks.is_empty()
+    }
+
     fn clear(&mut self) {
         self.checks.clear();
         self.keys = 0;
@@ -169,6 +181,7 @@ impl Tx {
 
     /// Makes the checks that wait, and keeps further ones from waiting for this scope.
     pub async fn suspend_checks(&mut self) -> Result<SuspendedScope> {
+        self.reads.watched.iter_mut().for_each(|watched| watched.ends_locks = true);
         self.settle_checks().await?;
         Ok(SuspendedScope(std::mem::take(&mut self.postponed.scope)))
     }
@@ -211,6 +224,8 @@ impl Tx {
             self.postponed.has_locking = self.postponed.locks_rows()
                 || matches!(kind, CheckKind::LockedTarget | CheckKind::LockedEntry);
             let (constraint, violations) = (constraint(), Vec::new());
+            self.postponed.may_have_rival = self.postponed.may_meet_rival()
+                || kind == CheckKind::Unique && self.txn.has_locks_ahead() && !constraint.has_drawn_keys();
             self.postponed.checks.push_back(PostponedCheck {
                 check,
                 constraint,
@@ -237,6 +252,7 @@ impl Tx {
     /// Before a wait for another transaction: makes the checks (W4), frees the unused locks ahead (W9), and ends the
     /// shared snapshot (W8). A request for a row lock needs only [`Tx::settle_checks`], because it ends that itself.
     pub async fn before_wait(&mut self) -> Result<()> {
+        self.reads.watched.iter_mut().for_each(|watched| watched.ends_locks = true);
         self.settle_checks().await?;
         self.txn.end_shared_snapshot();
         Ok(())
@@ -355,7 +371,7 @@ impl Tx {
 
     /// The calls for a row have ended. Those for the next one need not see what its checks wait for (W8).
     pub fn end_row_of_calls(&mut self) {
-        self.postponed.are_of_earlier_rows = true;
+        (self.postponed.are_of_earlier_rows, self.postponed.may_have_rival) = (true, false);
     }
 
     /// Whether a check waits that must be made before a statement of a routine reads tables (W4).

@@ -137,7 +137,7 @@ impl Tx {
         Ok(self.txn.use_locks_ahead(keys, lock)?)
     }
 
-    /// Before the claim of an upsert: its answer, if the keys were guessed.
+    /// Before a claim: its answer, if the keys were guessed.
     #[inline]
     pub fn claimed_by_guess(
         &mut self,
@@ -150,10 +150,10 @@ impl Tx {
         Ok(self.txn.use_claims_ahead(keys, lock)?)
     }
 
-    /// A program may rely on the order of its locks: first the parent, then the row that the trigger changes.
+    /// A program may rely on the order of its locks: first a parent or a unique key, then the row that it changes.
     #[inline]
     pub fn may_use_locks_ahead(&self) -> bool {
-        self.txn.has_locks_ahead() && !self.postponed.locks_rows()
+        self.txn.has_locks_ahead() && !self.postponed.locks_rows() && !self.postponed.may_meet_rival()
     }
 
     /// See [`txn::Transaction::announce`].

@@ -17,8 +17,11 @@ pub struct WatchedQueries {
     pub locking: Vec<WatchedQuery>,
     /// The rows that it has locked by their keys.
     pub locks: Vec<(Key, LockOptions)>,
-    /// There were too many of either to note them.
-    pub has_many_locks: bool,
+    /// Its plain INSERTs, and how many of them have preceded a statement that locks.
+    pub inserts: Vec<WatchedQuery>,
+    pub inserts_before_lock: usize,
+    /// Locks ahead would not last: it has too many to note them, or has done something that ends them.
+    pub ends_locks: bool,
 }
 
 impl WatchedQueries {
@@ -28,8 +31,8 @@ impl WatchedQueries {
     }
 
     pub(super) fn note_locks(&mut self, keys: &[Key], lock: LockOptions) {
-        self.has_many_locks |= self.locks.len() + keys.len() > LOCKS_MAX.get();
-        if !self.has_many_locks {
+        self.ends_locks |= self.locks.len() + keys.len() > LOCKS_MAX.get();
+        if !self.ends_locks {
             self.locks.extend(keys.iter().map(|key| (key.clone(), lock)));
         }
     }

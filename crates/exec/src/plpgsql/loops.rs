@@ -86,7 +86,7 @@ impl Interpreter<'_, '_> {
     }
 
     /// Before a round: whether to call [`Interpreter::prepare_rounds`] after it, unless it leaves the loop.
-    fn is_watched(&mut self, rounds: &mut Rounds<'_>, has_later: bool) -> bool {
+    fn needs_preparing(&mut self, rounds: &mut Rounds<'_>, has_later: bool) -> bool {
         rounds.ahead.as_mut().is_some_and(|ahead| self.frame.before_round(ahead, has_later))
     }
 
@@ -132,15 +132,15 @@ impl Interpreter<'_, '_> {
         to: i32,
         step: i32,
     ) -> Result<Flow> {
-        let is_within = |value: &i32| if step < 0 { *value >= to } else { *value <= to };
+        let is_within = |value: &i32| is_before_end(*value, to, step);
         let (mut next, mut left) = (Some(from), None);
         rounds.ahead = self.frame.begin_rounds();
         while let Some(value) = next.filter(|value| left.is_none() && is_within(value)) {
             self.variables[variable].datum = Datum::Int4(value);
             next = value.checked_add(step);
-            let is_watched = self.is_watched(rounds, next.as_ref().is_some_and(is_within));
+            let needs_preparing = self.needs_preparing(rounds, next.as_ref().is_some_and(is_within));
             left = self.round(rounds.repeated).await?;
-            if is_watched && left.is_none() {
+            if needs_preparing && left.is_none() {
                 self.prepare_rounds(rounds, &[Datum::Int4(value)], &mut *integers(next, to, step)).await?;
             }
         }
@@ -191,7 +191,8 @@ impl Interpreter<'_, '_> {
             let mut fetched = outcome.rows.into_iter();
             while let Some(row) = fetched.next() {
                 found = true;
-                let watched = self.is_watched(rounds, !fetched.as_slice().is_empty()).then(|| row.clone());
+                let watched =
+                    self.needs_preparing(rounds, !fetched.as_slice().is_empty()).then(|| row.clone());
                 self.assign_row(targets, &columns, Some(row)).await?;
                 left = self.round(rounds.repeated).await?;
                 if left.is_some() {
@@ -257,13 +258,13 @@ impl Interpreter<'_, '_> {
                     ty: value.ty,
                 },
             };
-            let is_watched = self.is_watched(rounds, parts.len() > 0);
+            let needs_preparing = self.needs_preparing(rounds, parts.len() > 0);
             self.assign_element(targets, part).await?;
             left = self.round(rounds.repeated).await?;
             if left.is_some() {
                 break;
             }
-            if is_watched {
+            if needs_preparing {
                 self.prepare_rounds(rounds, &fields(items), &mut *elements(parts.clone())).await?;
             }
         }
@@ -303,12 +304,16 @@ impl Interpreter<'_, '_> {
     }
 }
 
+fn is_before_end(value: i32, to: i32, step: i32) -> bool {
+    if step < 0 { value >= to } else { value <= to }
+}
+
 /// The rows of later rounds.
 type LaterRows<'a> = Box<dyn Iterator<Item = Vec<Datum>> + Send + 'a>;
 
 fn integers(first: Option<i32>, to: i32, step: i32) -> LaterRows<'static> {
     let all = std::iter::successors(first, move |value| value.checked_add(step));
-    let within = all.take_while(move |value| if step < 0 { *value >= to } else { *value <= to });
+    let within = all.take_while(move |value| is_before_end(*value, to, step));
     Box::new(within.map(|value| vec![Datum::Int4(value)]))
 }
 

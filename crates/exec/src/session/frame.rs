@@ -294,6 +294,9 @@ impl<'a> Frame<'a> {
     async fn open(&mut self, planned: &PlannedStatement, portal: &mut Portal) -> Result<Option<Completion>> {
         self.check_allowed(planned)?;
         self.yield_point().await?;
+        if let Some(tx) = self.session.tx.as_mut().filter(|tx| tx.txn.has_old_locks_ahead()) {
+            tx.txn.end_locks_ahead().await;
+        }
         // Other statements than queries have savepoints and transactions of their own.
         let suspended = if planned.bound.query.is_none() { self.suspend_checks().await? } else { None };
         if planned.bound.query.is_none() {

@@ -1,4 +1,4 @@
-//! [`Upsert`]: the keys that an INSERT … ON CONFLICT of a routine would check with other parameters, so that they can be
+//! [`RowInsert`]: the keys that an INSERT of a routine would check with other parameters, so that they can be
 //! [claimed ahead](crate::calls_ahead).
 
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use catalog::{RelationKind, TableDescriptor, TableLayout};
 use datum::Datum;
 use datum::volatility::Volatility;
 use proto::LockPurpose;
-use sql::plan::{OnConflict, Plan, PlanKind, Query};
+use sql::plan::{OnConflict, Plan, PlanKind, Query, RowLock};
 use sql_eval::Expr;
 use txn::{WantedLocks, WantedRows};
 
@@ -19,37 +19,42 @@ use crate::Cx;
 use crate::dml::insert::arbiter_of;
 use crate::dml::{RowWriter, claims, key_locks, unique};
 
-/// An upsert whose rows follow from its parameters.
-pub(crate) struct Upsert<'p> {
+/// An INSERT of one row that follows from its parameters. An upsert of several rows makes a try of its own.
+pub(crate) struct RowInsert<'p> {
     table: &'p Arc<TableDescriptor>,
-    /// Its rows are those of `values`, passed through `select` and then through `row`.
-    values: &'p [Vec<Expr>],
+    /// Its row is `values`, passed through `select` and then through `row`.
+    values: &'p [Expr],
     select: Option<&'p [Expr]>,
     row: &'p [Expr],
-    conflict: &'p OnConflict,
+    conflict: Option<&'p OnConflict>,
 }
 
-impl<'p> Upsert<'p> {
-    pub fn of(query: &'p Query) -> Option<Upsert<'p>> {
+impl<'p> RowInsert<'p> {
+    pub fn of(query: &'p Query) -> Option<RowInsert<'p>> {
         let write: &Plan = match &query.root.kind {
             PlanKind::ByRow { write, .. } => write,
             _ => &query.root,
         };
-        let PlanKind::Insert { table, input, row, on_conflict: Some(conflict), .. } = &write.kind else {
+        let PlanKind::Insert { table, input, row, on_conflict, .. } = &write.kind else {
             return None;
         };
         let (source, select) = match &input.kind {
             PlanKind::Project { input, exprs } => (&input.kind, Some(exprs.as_slice())),
             kind => (kind, None),
         };
-        let PlanKind::Values(values) = source else { return None };
+        let PlanKind::Values(rows) = source else { return None };
+        let ([values], conflict) = (rows.as_slice(), on_conflict.as_ref()) else { return None };
         // The others need more than one claim for a row, and a counter needs no lock.
         let is_plain = !table.is_tree()
             && !matches!(table.kind, RelationKind::View { .. })
             && table.region_column().is_none()
             && !unique::is_needed(table)
             && !table.columns.iter().any(|column| column.commutative);
-        (is_plain && query.ctes.is_empty()).then_some(Upsert { table, values, select, row, conflict })
+        (is_plain && query.ctes.is_empty()).then_some(RowInsert { table, values, select, row, conflict })
+    }
+
+    pub fn has_conflict_clause(&self) -> bool {
+        self.conflict.is_some()
     }
 
     /// The locks that it takes with each of these parameters, for about `keys_max` keys at most. `cx` is that of a dry
@@ -64,16 +69,15 @@ impl<'p> Upsert<'p> {
         let mut all: BTreeMap<Key, Option<(Arc<TableLayout>, usize)>> = BTreeMap::new();
         for params in runs {
             cx.state.params = params;
-            for values in self.values {
-                if all.len() < keys_max {
-                    all.extend(self.keys(&writer, values, cx).into_iter().map(|it| (it.key, it.index)));
-                }
+            if all.len() < keys_max {
+                all.extend(self.keys(&writer, cx).into_iter().map(|it| (it.key, it.index)));
             }
         }
         let keys: Vec<Key> = all.keys().cloned().collect();
-        let has_entries = all.values().any(Option::is_some);
-        let updates = matches!(self.conflict, OnConflict::Update { .. });
-        let lock = claim_options(key_locks::on_conflict(self.table, self.conflict), updates, has_entries, cx);
+        let has_entries = self.conflict.is_some() && all.values().any(Option::is_some);
+        let updates = matches!(self.conflict, Some(OnConflict::Update { .. }));
+        let lock = self.conflict.map_or(RowLock::NoKeyUpdate, |it| key_locks::on_conflict(self.table, it));
+        let lock = claim_options(lock, updates, has_entries, cx);
         let row_of = move |key: &Key, value: &Bytes| {
             let (layout, index) = all.get(key)?.as_ref()?;
             claims::row_of_entry(layout, *index, key, value).ok()
@@ -85,16 +89,17 @@ impl<'p> Upsert<'p> {
         (!keys.is_empty()).then_some(WantedLocks { lock, keys, rows })
     }
 
-    /// All keys of one row, or none.
-    fn keys(&self, writer: &RowWriter, values: &[Expr], cx: &Cx<'_>) -> Vec<ArbiterKey> {
-        let mut row = guessed(values, &[], cx);
+    /// The keys of the row that are known. Those of an upsert count only together.
+    fn keys(&self, writer: &RowWriter, cx: &Cx<'_>) -> Vec<ArbiterKey> {
+        let mut row = guessed(self.values, &[], cx);
         for exprs in self.select.into_iter().chain([self.row]) {
             row = guessed(exprs, &row, cx);
         }
-        let arbiter = arbiter_of(self.conflict);
+        let arbiter = self.conflict.and_then(arbiter_of);
         let keys = cx.guess(|cx| keys_of(writer, &row, arbiter, cx)).unwrap_or_default();
         // Without a target it also checks the primary key, which may be drawn later.
-        if arbiter.is_some() || keys.iter().any(|it| it.index.is_none()) { keys } else { Vec::new() }
+        let needs_primary = self.conflict.is_some() && arbiter.is_none();
+        if !needs_primary || keys.iter().any(|it| it.index.is_none()) { keys } else { Vec::new() }
     }
 }
 

@@ -18,7 +18,7 @@ impl Frame<'_> {
         self.session.tx.as_mut().is_some_and(|tx| ahead.before_round(has_later, tx))
     }
 
-    /// After a watched round, which had this row: reads and locks for those with the later rows.
+    /// After a round with this row: ends its window, or reads and locks for the rounds with the later rows.
     pub async fn prepare_rounds(
         &mut self,
         ahead: &mut RoundsAhead,
@@ -26,7 +26,7 @@ impl Frame<'_> {
         later: &mut (dyn Iterator<Item = Vec<Datum>> + Send),
     ) -> Result<()> {
         let (tx, _) = self.session.parts()?;
-        let Some(count) = ahead.rounds_wanted(tx) else { return Ok(()) };
+        let Some(count) = ahead.rounds_wanted(tx).await else { return Ok(()) };
         if self.volatile {
             tx.txn.end_shared_snapshot();
         }
