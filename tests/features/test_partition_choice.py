@@ -17,7 +17,7 @@ STATEMENTS = [
     "DELETE FROM event WHERE day = {}",
     """MERGE INTO event e USING (VALUES ({}, 1)) s (day, id) ON e.day = s.day AND e.id = s.id
        WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (s.day, s.id, 'new')""",
-    "UPDATE event e SET body = s.body FROM (VALUES ({}, 'changed')) s (day, body) WHERE e.day = s.day",
+    "UPDATE event e SET body = s.body FROM (VALUES ({}, 'changed')) s (day, body) WHERE e.day = s.day AND s.body <> ''",
 ]
 
 
@@ -55,3 +55,21 @@ def test_the_plan_of_a_partition_outlives_other_ddl_but_not_its_own(node):
         assert plans_and_rows()[1] == [("new",)]
         node.sql("ALTER TABLE event DETACH PARTITION event7")
         assert plans_and_rows()[1] == []
+
+
+def test_a_joined_row_prunes_only_what_must_match_it(node):
+    doubled = "SELECT id AS a FROM other"
+    for _ in range(40):
+        doubled = f"SELECT a + a AS a FROM ({doubled}) s"
+    with psycopg.connect(node.url(), autocommit=True) as session:
+        session.execute("INSERT INTO event VALUES (3, 1), (5, 1); CREATE SEQUENCE days START 5; INSERT INTO other VALUES (0)")
+        for source, days in [
+            ("event JOIN (VALUES (3)) s (day) USING (day)", [3]),
+            ("event LEFT JOIN (VALUES (3)) s (day) USING (day)", [3, 5]),
+            ("(VALUES (3)) s (day) RIGHT JOIN event USING (day)", [3, 5]),
+            ("event JOIN (VALUES (nextval('days'))) s (day) USING (day)", [5]),
+            (f"event JOIN ({doubled}) s ON day = a + 3", [3]),
+        ]:
+            assert session.execute(f"SELECT array_agg(event.day ORDER BY event.day) FROM {source}").fetchone() == (days,), source
+        session.execute("MERGE INTO event e USING (VALUES (3)) s (day) ON e.day = s.day WHEN NOT MATCHED BY SOURCE THEN DELETE")
+        assert session.execute("SELECT day FROM event").fetchall() == [(3,)]

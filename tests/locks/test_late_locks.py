@@ -1,5 +1,6 @@
 """K16: a statement locks a partition when its first row leads there, and uses the partition as it is then."""
 
+import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
@@ -7,7 +8,7 @@ import pytest
 
 from harness import eventually
 
-LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
+LEVELS = ["READ COMMITTED", "SERIALIZABLE"]
 SCHEMA = """
     CREATE TABLE event (day int, id int, v int, PRIMARY KEY (day, id)) PARTITION BY RANGE (day);
     CREATE TABLE event1 PARTITION OF event FOR VALUES FROM (1) TO (2);
@@ -62,6 +63,20 @@ class Scene:
             writing.result()
         self.writer.execute("COMMIT")
 
+    @contextlib.contextmanager
+    def copying(self, level, day, partition):
+        """A COPY that has written a batch to one partition. It commits after the block."""
+        self.other.execute("SET lock_timeout = '10s'")
+        self.writer.execute(f"BEGIN ISOLATION LEVEL {level}")
+        with self.writer.cursor().copy("COPY event FROM STDIN") as copy:
+            copy.write("".join(f"{day}\t{n}\t-1\n" for n in range(100, 2100)))
+            self.writer.pgconn.flush()
+            progress = "SELECT sum(tuples_processed) > 0 FROM pg_stat_progress_copy WHERE datname = current_database()"
+            eventually(lambda: self.rows(progress) == [(True,)])
+            assert self.rows(f"SELECT mode FROM pg_locks WHERE relation = '{partition}'::regclass") == [("RowExclusiveLock",)]
+            yield copy
+        self.writer.execute("COMMIT")
+
     def rows(self, query):
         return self.other.execute(query).fetchall()
 
@@ -88,7 +103,7 @@ def test_a_write_passes_the_partitions_that_get_no_row(scene, level):
         scene.writer.execute("ROLLBACK")
 
 
-@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize("level", [*LEVELS, "REPEATABLE READ"])
 def test_a_row_that_has_waited_is_in_the_new_index(scene, level):
     for name, text in WRITES.items():
         scene.write_behind(f"CREATE INDEX {name}_v ON event2 (v)", text, level=level)
@@ -99,7 +114,7 @@ def test_a_row_that_has_waited_is_in_the_new_index(scene, level):
         scene.other.execute(f"DELETE FROM event WHERE id = 7; DROP INDEX {name}_v")
 
 
-@pytest.mark.parametrize("level", ["READ COMMITTED", "SERIALIZABLE"])
+@pytest.mark.parametrize("level", LEVELS)
 def test_a_row_that_has_waited_outlives_truncate(scene, level):
     for name, text in WRITES.items():
         scene.write_behind("TRUNCATE event2", text, level=level)
@@ -139,8 +154,18 @@ def test_a_stable_function_reads_the_new_index_at_a_snapshot_that_has_it(scene):
     scene.writer.execute("SET enable_seqscan = off; CREATE TEMP TABLE seen (before int, after int)")
     text = """WITH new AS (INSERT INTO event SELECT 2, 7, 6 + zeros() FROM source RETURNING v)
               INSERT INTO seen SELECT v - 6, zeros() FROM new"""
-    scene.write_behind("CREATE INDEX ON event2 (v)", text)
+    # The snapshot cannot move, so the statement runs again.
+    scene.write_behind("CREATE INDEX ON event2 (v); UPDATE source SET n = 1", text)
     assert scene.writer.execute("SELECT * FROM seen").fetchall() == [(1, 1)]
+
+
+def test_so_does_one_in_the_check_of_a_partition(scene):
+    scene.other.execute("""
+        CREATE FUNCTION is_known(wanted int) RETURNS bool STABLE LANGUAGE plpgsql SET enable_seqscan = off
+            AS 'BEGIN RETURN EXISTS (SELECT FROM event2 WHERE v = wanted); END';
+        ALTER TABLE event2 ADD CHECK (is_known(v % 7))""")
+    scene.write_behind("CREATE INDEX ON event2 (v); UPDATE source SET n = 1", WRITES["select"])
+    assert scene.written() == [("event2", 7)]
 
 
 def test_a_reference_that_has_waited_looks_into_the_new_storage(scene):
@@ -153,21 +178,24 @@ def test_a_reference_that_has_waited_looks_into_the_new_storage(scene):
         scene.write_behind("LOCK TABLE event3; LOCK TABLE note IN ACCESS SHARE MODE; DELETE FROM event3a", "INSERT INTO note VALUES (3, 1)")
 
 
-@pytest.mark.parametrize("level", ["READ COMMITTED", "SERIALIZABLE"])
+@pytest.mark.parametrize("level", LEVELS)
 def test_copy_goes_on_while_partitions_change_that_it_has_not_reached(scene, level):
-    scene.other.execute("SET lock_timeout = '10s'")
-    scene.writer.execute(f"BEGIN ISOLATION LEVEL {level}")
-    with scene.writer.cursor().copy("COPY event FROM STDIN") as copy:
-        copy.write_row((1, 7, 7))
+    with scene.copying(level, 1, "event1") as copy:
         scene.other.execute("TRUNCATE event2")
         scene.other.execute("CREATE INDEX ON event2 (v)")
         scene.other.execute("BEGIN; LOCK TABLE event3a; COMMIT")
-        copy.write_row((2, 7, 7))
-        copy.write_row((3, 7, 7))
-    scene.writer.execute("COMMIT")
+        copy.write("2\t7\t7\n3\t7\t7\n")
     scene.other.execute("SET enable_seqscan = off")
     assert scene.rows("SELECT id FROM event2 WHERE v >= 0") == [(7,)]
-    assert len(scene.written()) == 3
+    assert sorted(scene.written()) == [("event2", 7), ("event3a", 7)]
+
+
+def test_under_a_kept_snapshot_truncate_waits_for_copy(scene):
+    with scene.copying("REPEATABLE READ", 1, "event1") as copy:
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            scene.other.execute("SET lock_timeout = '20ms'; TRUNCATE event2")
+        copy.write("2\t7\t7\n")
+    assert scene.written() == [("event2", 7)]
 
 
 def test_a_late_lock_obeys_lock_timeout_and_ends_with_its_savepoint(scene):
@@ -184,13 +212,15 @@ def test_a_late_lock_obeys_lock_timeout_and_ends_with_its_savepoint(scene):
 
 
 @pytest.mark.parametrize("level", LEVELS)
-def test_partitions_come_and_go_beside_an_open_copy(scene, level):
-    scene.other.execute("SET lock_timeout = '10s'; CREATE TABLE spare (LIKE event)")
-    attach = "ALTER TABLE event ATTACH PARTITION spare FOR VALUES FROM (9) TO (10)"
-    for day, before, ddl in [(1, "", attach), (9, "DROP TABLE event_rest", "ALTER TABLE event DETACH PARTITION event2 CONCURRENTLY")]:
-        scene.other.execute(before)
-        scene.writer.execute(f"BEGIN ISOLATION LEVEL {level}")
-        scene.write(WRITES["copy"], day)
-        scene.other.execute(ddl)
-        scene.writer.execute("COMMIT")
+def test_partitions_come_and_go_beside_a_load(scene, level):
+    scene.other.execute("CREATE TABLE spare (LIKE event); CREATE TABLE event3b PARTITION OF event3 FOR VALUES IN (4)")
+    with scene.copying(level, 3, "event3a") as copy:
+        scene.other.execute("ALTER TABLE event ATTACH PARTITION spare FOR VALUES FROM (9) TO (10)")
+        scene.other.execute("ALTER TABLE event3 DETACH PARTITION event3b CONCURRENTLY")
+        copy.write("9\t7\t7\n")
+    scene.other.execute("DROP TABLE event_rest")
+    scene.writer.execute(f"BEGIN ISOLATION LEVEL {level}")
+    scene.write(WRITES["select"], 1)
+    scene.other.execute("ALTER TABLE event DETACH PARTITION event2 CONCURRENTLY")
+    scene.writer.execute("COMMIT")
     assert sorted(scene.written()) == [("event1", 7), ("spare", 7)]

@@ -90,7 +90,7 @@ pub(crate) use context::{Profile, eval_row, node_id};
 pub use mass_change::SHORT_DRAIN;
 pub(crate) use one_by_one::OneByOne;
 pub use past_scan::{PastQuery, PastScan};
-pub use routines::{Calls, RoutineRunner, TxHandle, shares_snapshot};
+pub use routines::{Calls, RoutineRunner, TxHandle};
 pub use row_program::RowProgram;
 pub use running::Running;
 pub use stack::{Deep, yield_point};

@@ -7,8 +7,7 @@ use std::any::Any;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-use catalog::{DescriptorId, RoutineDescriptor, Snapshot};
-use datum::volatility::Volatility;
+use catalog::{DescriptorId, RoutineDescriptor};
 use datum::{Datum, Error, Result};
 use exec_state::state::{StatementSession, TriggerData, Tx};
 use parking_lot::Mutex;
@@ -38,11 +37,6 @@ pub trait RoutineRunner: Sync {
 
     /// Checks the body of a routine that is being created.
     fn validate(&self, routine: &RoutineDescriptor, session: &StatementSession) -> Result<()>;
-}
-
-/// Whether this is a routine that reads at the snapshot of its caller.
-pub fn shares_snapshot(id: DescriptorId, catalog: &Snapshot) -> bool {
-    catalog.routine_by_id(id).is_some_and(|routine| routine.volatility != Volatility::Volatile)
 }
 
 /// A value of the top layer that a statement carries without knowing its type.

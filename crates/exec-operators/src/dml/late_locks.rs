@@ -109,17 +109,11 @@ pub(super) async fn lock_targets(
 
 /// Returns `false` if the statement has got a newer catalog, in which other locks may be needed.
 async fn take(weak: &WeakLocks, cx: &mut Cx<'_>) -> Result<bool> {
-    let (session, shares_snapshot) = (cx.session().clone(), may_share_snapshot(cx));
+    let session = cx.session().clone();
     let mut locker = Locker { node: cx.node, shared: &session.shared, tx: cx.tx.tx() };
-    let is_current = locker.lock_late(weak, &session.catalog.snapshot, shares_snapshot).await?;
+    let is_current = locker.lock_late(weak, &session.catalog.snapshot).await?;
     if !is_current {
         cx.state.session = Arc::new(session.with_catalog(cx.tx.catalog.clone()));
     }
     Ok(is_current)
-}
-
-/// Whether the statement may call a function that reads at its snapshot. COPY has no plan that would tell.
-fn may_share_snapshot(cx: &Cx<'_>) -> bool {
-    let Some(query) = &cx.state.calls.query else { return cx.state.calls.is_used() };
-    query.depends_on.iter().any(|(id, _)| crate::shares_snapshot(*id, &cx.session().catalog.snapshot))
 }

@@ -84,34 +84,23 @@ impl Tx {
         if self.uses_markers() {
             return self.add_plan_markers(query, reached);
         }
+        let unscanned = &query.partitions.unscanned;
         if query.writes || self.txn.validates_statement() || self.table_locks.are_skipped {
-            used_by(query).for_each(|id| self.depend_on(id, Dependence::Write));
+            let used = used_by(query).filter(|id| !unscanned.contains(id));
+            used.for_each(|id| self.depend_on(id, Dependence::Write));
         }
-        self.depend_on_reached(reached);
+        self.depend_on_reached(reached, |id| unscanned.contains(&id));
     }
 
-    /// The same for COPY FROM. It reads nothing of a partitioned table but the bounds of the partitions that it locks.
-    /// So a marker is enough at each level, and others can attach and detach partitions beside a load that is too
-    /// large to be retried.
+    /// The same for COPY FROM.
     pub fn add_copy_reads(&mut self, weak: &WeakLocks) {
-        let has_markers = self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4);
-        let routed = weak.routed().next().filter(|_| has_markers && !self.uses_markers());
-        for (id, is_written) in weak.reached().iter() {
-            if Some(id) != routed {
-                self.depend_on_locked(id, is_written);
-                continue;
-            }
-            if let Some(span) = self.note_exactly(id, Dependence::Granted) {
-                self.add_catalog_read(span);
-            }
-            self.prepare_write(id);
-        }
+        self.depend_on_reached(weak.reached(), |id| weak.routes_in(id));
     }
 
     fn add_plan_markers(&mut self, query: &Query, reached: &ReachedTables) {
         self.dependences.needs_grants |=
             query.writes && query.depends_on.iter().any(|(id, _)| self.catalog.role_by_id(*id).is_some());
-        self.depend_on_reached(reached);
+        self.depend_on_reached(reached, |_| false);
         for id in used_by(query) {
             if self.catalog.table_by_id(id).is_some_and(|table| table.kind == RelationKind::Table) {
                 self.depend_on(id, Dependence::Read);
@@ -128,16 +117,26 @@ impl Tx {
 
     /// These are the tables of the statement's locks. So DDL that does not wait for the transaction, such as that on
     /// the parent of a deleted row, does not fail it either.
-    fn depend_on_reached(&mut self, reached: &ReachedTables) {
-        reached.iter().for_each(|(id, is_written)| self.depend_on_locked(id, is_written));
+    fn depend_on_reached(&mut self, reached: &ReachedTables, only_routes: impl Fn(DescriptorId) -> bool) {
+        for (id, is_written) in reached.iter() {
+            if let Some(span) = self.note_locked(id, is_written, only_routes(id)) {
+                self.add_catalog_read(span);
+            }
+            if is_written {
+                self.prepare_write(id);
+            }
+        }
     }
 
+    /// [`Tx::note_dependence`] for a locked table. `only_routes`: it is partitioned, and the statement only passes new
+    /// rows through it. Then a marker is enough at each level. So others can attach and detach partitions beside a load
+    /// that is too large to be retried.
     #[inline]
-    fn depend_on_locked(&mut self, id: DescriptorId, is_written: bool) {
-        self.depend_on(id, if is_written { Dependence::Write } else { Dependence::Lookup });
-        if is_written {
-            self.prepare_write(id);
+    fn note_locked(&mut self, id: DescriptorId, is_written: bool, only_routes: bool) -> Option<Span> {
+        if only_routes && self.txn.validates_statement() && self.are_markers_deleted() {
+            return self.note_exactly(id, Dependence::Granted);
         }
+        self.note_dependence(id, if is_written { Dependence::Write } else { Dependence::Lookup })
     }
 
     #[inline]
@@ -153,8 +152,9 @@ impl Tx {
     /// The same for the tables of late locks (K16).
     pub(crate) fn add_late_reads(&mut self, reached: &ReachedTables) {
         for (id, is_written) in reached.iter() {
-            let dependence = if is_written { Dependence::Write } else { Dependence::Lookup };
-            if let Some(span) = self.note_dependence(id, dependence) {
+            let only_routes =
+                is_written && self.catalog.table_by_id(id).is_some_and(|it| it.is_partitioned());
+            if let Some(span) = self.note_locked(id, is_written, only_routes) {
                 self.add_late_catalog_read(span);
             }
             if is_written {
@@ -253,10 +253,13 @@ impl Tx {
         self.dependences.undoable.clear();
     }
 
-    /// Nodes of earlier releases delete no markers.
     fn uses_markers(&self) -> bool {
-        !self.txn.validates_statement()
-            && self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4)
+        !self.txn.validates_statement() && self.are_markers_deleted()
+    }
+
+    /// Nodes of earlier releases delete no markers.
+    fn are_markers_deleted(&self) -> bool {
+        self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4)
     }
 
     /// Makes this commit fail the open transactions with this dependence on an object, or a stronger one.

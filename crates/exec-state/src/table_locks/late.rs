@@ -32,19 +32,12 @@ impl Locker<'_> {
     /// Takes weak locks for a statement that runs with the catalog `used`. Returns `false` if another transaction has
     /// changed one of the tables since. The statement must then go on with [`Tx::catalog`], and choose its locks again.
     ///
-    /// `shares_snapshot`: its functions may bind queries that read its snapshot, so that must not be older than the catalog.
-    ///
     /// # Errors
-    /// 55P03 or 40P01. 40001 if such a snapshot cannot move, or a kept one has the rows of a table in another storage.
-    pub async fn lock_late(
-        &mut self,
-        weak: &WeakLocks,
-        used: &Snapshot,
-        shares_snapshot: bool,
-    ) -> Result<bool> {
+    /// 55P03 or 40P01. 40001 if the snapshot has to move and cannot, or a kept one has the rows in another storage.
+    pub async fn lock_late(&mut self, weak: &WeakLocks, used: &Snapshot) -> Result<bool> {
         self.tx.follow_catalog().await?;
         if !self.tx.txn.rules().validates_reads {
-            self.lock_beside_snapshot(weak, shares_snapshot).await?;
+            self.lock_beside_snapshot(weak).await?;
         } else if let Some(noted) = self.begin_weak(weak, true) {
             self.finish_weak(weak, noted, Wait::Block, true).await?;
         }
@@ -64,7 +57,7 @@ impl Locker<'_> {
     }
 
     /// At the weaker levels a wait does not move the snapshot. The catalog moves only if one of the tables has changed.
-    async fn lock_beside_snapshot(&mut self, weak: &WeakLocks, shares_snapshot: bool) -> Result<()> {
+    async fn lock_beside_snapshot(&mut self, weak: &WeakLocks) -> Result<()> {
         let (shared, options) = (self.shared, self.options(Wait::Block, Fence::Never));
         let noted = shared.table_locks.note(&weak.locks, self.tx.catalog_ts());
         let is_open =
@@ -95,7 +88,9 @@ impl Locker<'_> {
         if !weak.locks.iter().any(|(table, _)| has_changed(DescriptorId(*table))) {
             return Ok(());
         }
-        match shares_snapshot {
+        // A stable function binds its queries in the newer catalog, and must not read a new index at the old snapshot.
+        // Any partition may call one in a CHECK.
+        match present.has_routines() {
             true => self.tx.catch_up().await,
             false => self.tx.take_present_catalog().await,
         }

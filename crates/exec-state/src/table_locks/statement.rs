@@ -5,6 +5,7 @@
 //! [`super::late`]. A routine or trigger locks the tables of its own statements.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 use base::Span;
 use catalog::{
@@ -18,6 +19,7 @@ use table_locks::{Mode, Owner};
 use super::barriers::guard_spans;
 use super::{is_shared, needs_guard};
 use crate::planted::{self, Bug};
+use crate::state::{SessionShared, Tx};
 
 /// The weak locks of a statement, in one version of the catalog and for one session.
 #[derive(Default)]
@@ -31,6 +33,8 @@ pub struct WeakLocks {
     reached: ReachedTables,
     /// The tables whose partitions it may lock while it runs (K16).
     late: Box<[(DescriptorId, Mode)]>,
+    /// The same locks with all these partitions.
+    with_partitions: OnceLock<Box<WeakLocks>>,
 }
 
 /// The tables whose rows a statement may write, lock, or look up for a foreign key. Temporary ones are among them.
@@ -122,18 +126,26 @@ impl WeakLocks {
         reach.finish(owner)
     }
 
+    /// The locks that the statement takes in this transaction. Under a kept snapshot it could not write a partition
+    /// that has got another storage (SI5), so it locks all partitions from the start.
+    #[inline]
+    pub fn at_level_of(&self, tx: &Tx, shared: &SessionShared) -> &WeakLocks {
+        if self.late.is_empty() || !tx.txn.keeps_snapshot() {
+            return self;
+        }
+        self.with_partitions.get_or_init(|| {
+            let mut reach = Reach::new(&tx.catalog);
+            self.locks.iter().for_each(|(id, mode)| reach.lock(DescriptorId(*id), *mode));
+            self.reached.0.iter().for_each(|(id, mode)| reach.lock(*id, *mode));
+            reach.lock_partitions(&self.late, &Change::Insert);
+            Box::new(WeakLocks { named: self.named, ..reach.finish(shared.table_locks.owner()) })
+        })
+    }
+
     /// Its tables, each with whether it does more there than check a foreign key. Those of late locks are among them.
     pub fn tables(&self, catalog: &Snapshot) -> Vec<(DescriptorId, bool)> {
         let mut reach = Reach::new(catalog);
-        for (id, mode) in &self.late {
-            match catalog.table_by_id(*id).filter(|_| *mode == Mode::RowExclusive) {
-                Some(table) => reach.write(table, Change::Update(None)),
-                None => reach.lock_tree(*id, *mode),
-            }
-        }
-        for (id, mode) in std::mem::take(&mut reach.late) {
-            reach.lock_tree(id, mode);
-        }
+        reach.lock_partitions(&self.late, &Change::Update(None));
         let is_direct = |at: usize, mode: Mode| at < self.named || mode == Mode::RowExclusive;
         let first =
             self.locks.iter().enumerate().map(|(at, (id, mode))| (DescriptorId(*id), is_direct(at, *mode)));
@@ -146,9 +158,9 @@ impl WeakLocks {
         &self.reached
     }
 
-    /// The partitioned tables whose partitions it locks late for new rows.
-    pub fn routed(&self) -> impl Iterator<Item = DescriptorId> {
-        self.late.iter().filter(|(_, mode)| *mode == Mode::RowExclusive).map(|(id, _)| *id)
+    /// Whether it locks the partitions of this table late, for new rows.
+    pub fn routes_in(&self, table: DescriptorId) -> bool {
+        self.late.contains(&(table, Mode::RowExclusive))
     }
 
     /// Whether it has a lock on this table.
@@ -263,6 +275,21 @@ impl<'a> Reach<'a> {
     fn lock_later(&mut self, partitioned: DescriptorId, mode: Mode) {
         if !self.late.contains(&(partitioned, mode)) {
             self.late.push((partitioned, mode));
+        }
+    }
+
+    /// Takes all late locks that a statement may need.
+    fn lock_partitions(&mut self, late: &[(DescriptorId, Mode)], change: &Change) {
+        let catalog = self.catalog;
+        for (id, mode) in late {
+            match catalog.table_by_id(*id).filter(|_| *mode == Mode::RowExclusive) {
+                Some(table) => self.write(table, change.clone()),
+                None => self.lock_tree(*id, *mode),
+            }
+        }
+        // The foreign keys of partitions lead to these.
+        for (id, mode) in std::mem::take(&mut self.late) {
+            self.lock_tree(id, mode);
         }
     }
 
@@ -399,6 +426,7 @@ impl<'a> Reach<'a> {
             named: 0,
             reached: ReachedTables(self.locks),
             late: self.late.into(),
+            with_partitions: OnceLock::new(),
         }
     }
 }

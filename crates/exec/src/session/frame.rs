@@ -15,7 +15,7 @@ use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Error, Result, Type};
-use exec_operators::{StatementState, TxHandle, batch_bytes, shares_snapshot};
+use exec_operators::{StatementState, TxHandle, batch_bytes};
 use exec_state::api::{Completion, Field, Severity};
 use exec_state::error::{is_retryable, out_of_memory};
 use exec_state::kv::{CheckScope, SuspendedScope};
@@ -137,6 +137,11 @@ impl PlannedStatement {
                 _ => false,
             })
     }
+}
+
+/// Whether this is a routine that reads at the snapshot of its caller.
+fn shares_snapshot(id: DescriptorId, catalog: &Snapshot) -> bool {
+    catalog.routine_by_id(id).is_some_and(|routine| routine.volatility != Volatility::Volatile)
 }
 
 impl<'a> Frame<'a> {

@@ -17,6 +17,7 @@ use sql_eval::{EvalContext, Expr};
 use sql_parser::stack::with_stack;
 
 use super::pruning::{Pruner, all};
+use super::pull_up::read_through;
 use super::tree_scan::scan_and_filter;
 use super::{Planner, Pruning};
 use crate::logical::{BindStored, BoundQuery, ColId, Rel};
@@ -29,6 +30,8 @@ pub struct Choice {
     pub tables: BTreeSet<DescriptorId>,
     /// The partitioned tables for whose new rows no partition is known in advance.
     pub unrouted: BTreeSet<DescriptorId>,
+    /// Those of them that it does not scan.
+    pub unscanned: BTreeSet<DescriptorId>,
 }
 
 /// Where a statement uses a table with descendants.
@@ -89,9 +92,10 @@ fn add_sites(rel: &Rel, sites: &mut Vec<Site>) {
     if let Rel::Insert { table, input, row, cols, .. } = rel
         && table.is_partitioned()
     {
-        let (row, input) = below_projections(row, input);
-        let input =
-            if let Rel::Values { cols, rows } = input { Some((cols.clone(), rows.clone())) } else { None };
+        let (row, input) = match below_projections(row, input) {
+            Some((row, Rel::Values { cols, rows })) => (row, Some((cols.clone(), rows.clone()))),
+            _ => (Vec::new(), None),
+        };
         sites.push(Site::Insert { tree: table.clone(), cols: cols.clone(), row, input });
     }
     with_stack(|| rel.inputs().into_iter().for_each(|input| add_sites(input, sites)));
@@ -103,10 +107,15 @@ fn joined_to_one_row(scan: &Rel, other: &Rel, on: &[Expr]) -> Option<Site> {
     if !table.is_partitioned() {
         return None;
     }
-    let (on, Rel::Values { cols: listed, rows }) = below_projections(on, other) else { return None };
+    let (mut on, mut other) = below_projections(on, other)?;
+    // A filter can only remove the row.
+    while let Rel::Filter { input, .. } = other {
+        (on, other) = below_projections(&on, input)?;
+    }
+    let Rel::Values { cols: listed, rows } = other else { return None };
     let [row] = rows.as_slice() else { return None };
-    let value = |id| row.get(listed.iter().position(|own| *own == id)?).cloned();
-    let joined = on.iter().map(|cond| cond.replace_columns(&value));
+    let values: Vec<(ColId, Expr)> = listed.iter().copied().zip(row.iter().cloned()).collect();
+    let joined = read_through(on.iter(), &values)?.into_iter();
     let known = joined.filter(|cond| cond.volatility() != Volatility::Volatile);
     Some(Site::Scan {
         tree: table.clone(),
@@ -116,14 +125,14 @@ fn joined_to_one_row(scan: &Rel, other: &Rel, on: &[Expr]) -> Option<Site> {
 }
 
 /// The first input of a relation that is no projection, and expressions over the relation as expressions over that.
-fn below_projections<'r>(above: &[Expr], mut rel: &'r Rel) -> (Vec<Expr>, &'r Rel) {
+/// `None` if these would become too large.
+fn below_projections<'r>(above: &[Expr], mut rel: &'r Rel) -> Option<(Vec<Expr>, &'r Rel)> {
     let mut above = above.to_vec();
     while let Rel::Project { input, exprs } = rel {
-        let value = |id| exprs.iter().find(|(own, _)| *own == id).map(|(_, expr)| expr.clone());
-        above = above.iter().map(|expr| expr.replace_columns(&value)).collect();
+        above = read_through(above.iter(), exprs)?;
         rel = input;
     }
-    (above, rel)
+    Some((above, rel))
 }
 
 /// See [`Outline::is_steady`].
@@ -161,17 +170,17 @@ impl Chooser<'_> {
     pub fn choose(self, sites: &[Site], value: &dyn Fn(&Expr) -> Expr) -> Choice {
         let mut choice = Choice::default();
         for site in sites {
-            match site {
-                Site::Scan { tree, cols, conds } => {
-                    let conds: Vec<Expr> = conds.iter().map(value).collect();
-                    self.walk(tree, cols, &conds, None, &mut |table, _| _ = choice.tables.insert(table.id));
-                }
-                Site::Insert { tree, .. } => {
-                    choice.tables.insert(tree.id);
-                    if self.route(site, value, &mut choice.tables).is_none() {
-                        choice.unrouted.insert(tree.id);
-                    }
-                }
+            if let Site::Scan { tree, cols, conds } = site {
+                let conds: Vec<Expr> = conds.iter().map(value).collect();
+                self.walk(tree, cols, &conds, None, &mut |table, _| _ = choice.tables.insert(table.id));
+            }
+        }
+        for site in sites {
+            let Site::Insert { tree, .. } = site else { continue };
+            let is_unscanned = choice.tables.insert(tree.id);
+            if self.route(site, value, &mut choice.tables).is_none() {
+                choice.unrouted.insert(tree.id);
+                choice.unscanned.extend(is_unscanned.then_some(tree.id));
             }
         }
         choice

@@ -56,6 +56,7 @@ impl Session {
         if let Some(tx) = self.tx.as_mut().filter(|tx| tx.has_newer_catalog())
             && let Some(weak) = bound.weak_locks.get()
         {
+            let weak = weak.at_level_of(tx, &self.shared);
             tx.require_present_storage(weak).await?;
         }
         Ok(())
@@ -66,7 +67,8 @@ impl Session {
             return;
         }
         let none = ReachedTables::default();
-        let reached = bound.weak_locks.get().map_or(&none, WeakLocks::reached);
+        let weak = self.weak_locks_of(bound);
+        let reached = weak.map_or(&none, WeakLocks::reached);
         // A query that writes has its roles in its plan.
         let roles = match bound.query.is_none() && !reached.is_empty() {
             true => role_reads(&self.catalog_and_rights().1),
@@ -74,12 +76,16 @@ impl Session {
         };
         if let Some(tx) = &mut self.tx {
             tx.add_table_reads(&roles);
-            match (bound.plan(), bound.weak_locks.get()) {
+            match (bound.plan(), weak) {
                 (Some(query), _) => tx.add_statement_reads(query, reached),
                 (None, Some(weak)) if !reached.is_empty() => tx.add_copy_reads(weak),
                 (None, _) => {}
             }
         }
+    }
+
+    fn weak_locks_of<'b>(&self, bound: &'b Bound) -> Option<&'b WeakLocks> {
+        Some(bound.weak_locks.get()?.at_level_of(self.tx.as_ref()?, &self.shared))
     }
 
     async fn finish_as_bound(&mut self, bound: &Bound, noted: Noted) -> Result<()> {
@@ -112,11 +118,12 @@ impl Session {
             },
             _ => WeakLocks::default(),
         });
+        let weak = weak.at_level_of(tx, &self.shared);
         Locker { node: &self.node, shared: &self.shared, tx }.begin_weak(weak, runs)
     }
 
     async fn finish_weak_locks(&mut self, bound: &Bound, noted: Noted, runs: bool) -> Result<bool> {
-        let Some(weak) = bound.weak_locks.get() else { return Ok(false) };
+        let Some(weak) = self.weak_locks_of(bound) else { return Ok(false) };
         let (before, cancel, deadline) =
             (self.versions(), self.shared.cancel.clone(), self.statement_deadline());
         let is_pure = self.is_pure_reader(bound);
