@@ -205,3 +205,17 @@ def test_nodes_of_the_last_release_get_only_joins(start):
         for query in [JUMPS, HAVING]:
             assert shards_used(session, query) == set()
         assert explained(session, STAR).count("Joined In Shards") < 2
+
+
+def test_a_table_that_cannot_be_sent_is_tried_once(session):
+    plan = explained(session, STAR.replace("GROUP BY", "WHERE c.name || c.id = 'none' GROUP BY"))
+    assert re.search(r"Scan on country c .*loops=2\)", plan), plan
+
+
+def test_groups_take_the_key_filter_of_a_small_join(session):
+    session.execute("SET enable_nestloop = off")
+    query = """SELECT sum(n) FROM (SELECT tenant, count(DISTINCT item) n FROM sale GROUP BY 1) s
+        JOIN country c ON c.id = s.tenant"""
+    assert session.execute(query).fetchall() == [(45 * 4,)]
+    plan = explained(session, query)
+    assert int(re.search(r"Rows Read: (\d+)", plan)[1]) < 1000, plan

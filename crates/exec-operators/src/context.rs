@@ -70,6 +70,8 @@ pub struct StatementState {
     pub trial: Option<Box<super::way_out::Trial>>,
     /// Set while a plan for shards runs at the gateway: its scans leave out all other shards.
     pub only_shards: Option<Arc<BTreeSet<u16>>>,
+    /// The [`node_id`] of a scan whose rows could not be sent to shards. The joins below the one that tried do not try again.
+    pub(crate) unsent_table: Option<usize>,
 }
 
 impl StatementState {
@@ -106,6 +108,7 @@ impl StatementState {
             reruns: Default::default(),
             trial: None,
             only_shards: None,
+            unsent_table: None,
         }
     }
 }

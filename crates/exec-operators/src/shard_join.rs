@@ -12,7 +12,7 @@ use datum::wire::Wire as _;
 use datum::{Batch, Datum, Result};
 use exec_state::error::corrupt;
 use proto::{BatchAnswer, BatchPage, ScanRows};
-use sql::plan::Plan;
+use sql::plan::{ANSWER_TO_TABLES, Plan};
 use sql_eval::grouping::Grouping;
 use sql_eval::join::ColumnFilter;
 use sql_eval::program::{JoinCounts, Output};
@@ -32,12 +32,15 @@ const CODE_BYTES_MAX: usize = 1 << 20;
 const STAGE_MEMORY: u64 = 4;
 /// An answer may exceed [`OUTPUT_BYTES_MAX`] so many times, if the gateway would otherwise fetch at least as much.
 const LARGE_ANSWER: f64 = 16.0;
-/// That is assumed of a join whose answer is at most so many times the size of its hash tables.
-const ANSWER_TO_TABLES: f64 = 4.0;
-/// A leaseholder allows an answer this part of its memory.
-const ANSWER_PART: f64 = 8.0;
+/// A leaseholder allows its answers only a part of the memory of a batch. So their bytes count this many times.
+const ANSWER_WEIGHT: f64 = 8.0;
 /// A batch leaves room for shards that are so many times as large as estimated.
 const MARGIN: f64 = 2.0;
+/// A key filter is taken to drop most groups if it is small, or if there are so many groups for each of its words.
+const SMALL_FILTER_WORDS: usize = 64;
+const GROUPS_PER_WORD: f64 = 16.0;
+/// After so many batches in a row without an answer, the gateway takes all shards. One huge shard can spend a batch.
+const FUTILE_BATCHES_MAX: u32 = 2;
 
 base::threshold! {
     /// The estimated rows that a batch of colocated joins reads. If one shard has more, the gateway joins.
@@ -86,6 +89,10 @@ impl Operator for ColocatedRows<'_> {
     }
 
     fn add_key_filter(&mut self, filter: ColumnFilter) {
+        let words = filter.keys.words().len();
+        let is_narrow = words <= SMALL_FILTER_WORDS || words as f64 * GROUPS_PER_WORD <= self.plan.rows;
+        // The shards would compute all groups.
+        self.colocation.take_if(|own| is_narrow && own.stages.is_some_and(|stages| stages.takes_key_filters));
         self.rows.add_key_filter(filter);
     }
 
@@ -107,6 +114,7 @@ pub(super) struct ShardJoin<'p> {
     /// The memory of one shard at its leaseholder.
     byte_limit: u64,
     refused: Arc<BTreeSet<u16>>,
+    futile_batches: u32,
     /// What is left of the last answers.
     batches: VecDeque<Batch>,
     memory: Reservation,
@@ -148,6 +156,7 @@ impl<'p> ShardJoin<'p> {
         if by_code == 0 {
             return Ok(None);
         }
+        cx.state.unsent_table = None;
         Ok(Some(ShardJoin {
             plan,
             group_by,
@@ -156,6 +165,7 @@ impl<'p> ShardJoin<'p> {
             byte_limit: work_mem.saturating_mul(if colocation.held_values > 0.0 { STAGE_MEMORY } else { 1 }),
             _sent_tables: sent_tables,
             refused: Arc::default(),
+            futile_batches: 0,
             batches: VecDeque::new(),
             memory: cx.state.memory.reservation(),
             took: Duration::ZERO,
@@ -216,7 +226,8 @@ impl<'p> ShardJoin<'p> {
                 BatchAnswer::Skipped => self.waiting.push_back(shard),
             }
         }
-        if !has_progress {
+        self.futile_batches = if has_progress { 0 } else { self.futile_batches + 1 };
+        if self.futile_batches >= FUTILE_BATCHES_MAX {
             refused.extend(std::mem::take(&mut self.waiting));
         }
         if self.waiting.is_empty() && refused.is_empty() {
@@ -242,7 +253,7 @@ fn batch_shards(
         returned = returned.min(returned_max / 4.0);
     }
     let by_rows = (f64::from(READ_ROWS_MAX.get()) * shards as f64 / colocation.read_rows) as usize;
-    let needed = MARGIN * (built + held).max(returned * ANSWER_PART);
+    let needed = MARGIN * (built + held).max(returned * ANSWER_WEIGHT);
     let by_memory = (txn::JOIN_BYTES_MAX.get() as f64 / needed) as usize;
     let fits = built <= work_mem as f64 && held <= work_mem as f64 * STAGE_MEMORY as f64;
     (by_rows > 0 && fits && returned <= returned_max)

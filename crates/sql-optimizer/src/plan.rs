@@ -23,7 +23,7 @@ pub use sql_parser::clause::{LockWaitPolicy, RowLock};
 pub use self::key_search::{KeySearch, KeySource};
 pub use self::pace::Pace;
 pub(crate) use self::shards::plain_distribution_column;
-pub use self::shards::{fixed_values, is_sent_to_shards, shards_searched};
+pub use self::shards::{ANSWER_TO_TABLES, STAGE_ROWS_MIN, fixed_values, is_sent_to_shards, shards_searched};
 pub use self::way_out::{EarlyEnd, WayOut};
 pub use self::window_flow::{Lookahead, TOP_ROWS_MAX, WindowFlow, begins_with, pays_to_rank};
 pub use crate::optimize::Choice;

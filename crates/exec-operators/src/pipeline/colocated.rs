@@ -92,6 +92,8 @@ impl<'p> ColocatedPlan<'p> {
     pub async fn read_sent_tables(&mut self, memory: &mut Reservation, cx: &mut Cx<'_>) -> Result<bool> {
         for part in &mut self.parts {
             for sent in std::mem::take(&mut part.sent) {
+                // It stays so unless the plan begins.
+                cx.state.unsent_table = Some(node_id(sent.plan));
                 let Some(table) = sent.read(cx).await? else { return Ok(false) };
                 if memory.grow(table.bytes() as u64).is_err() {
                     return Ok(false);
@@ -223,7 +225,8 @@ impl<'p> ColocatedPlan<'p> {
             let [(probed, probe_keys), (built, build_keys)] = sides;
             let Some(mut probe) = self.pipeline(probed, cx).await? else { return Ok(None) };
             if sent_scan(built).is_some() {
-                if build_keys.iter().any(|key| !key.is_immutable()) {
+                if cx.state.unsent_table == Some(node_id(built)) || !build_keys.iter().all(Expr::is_immutable)
+                {
                     return Ok(None);
                 }
                 probe.sent.push(SentTable { step: probe.scan.steps.len(), plan: built, keys: build_keys });

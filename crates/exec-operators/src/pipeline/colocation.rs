@@ -7,7 +7,7 @@
 use catalog::ShardGroup;
 use datum::{Shards, Type};
 use sql::effects::volatile;
-use sql::plan::{JoinKind, KeyBounds, Pace, Plan, PlanKind, Scan, is_sent_to_shards};
+use sql::plan::{JoinKind, KeyBounds, Pace, Plan, PlanKind, STAGE_ROWS_MIN, Scan, is_sent_to_shards};
 use sql_eval::Expr;
 use sql_eval::aggregate::AggregateCall;
 use sql_eval::program::ProbeKind;
@@ -19,14 +19,13 @@ use crate::key_filters::key_column;
 const DEPTH_MAX: usize = 24;
 /// The state of an aggregate in a group needs about the memory of so many values, and a row that it keeps half of that.
 const STATE_VALUES: usize = 6;
+/// If a partial state stands for more rows, ordinary scans are quicker: they have several threads.
+const ROWS_PER_STATE_MAX: f64 = 32.0;
 
 base::threshold! {
     /// Joins on distribution columns run in the shards if their hash tables are estimated to have this many rows.
     /// Smaller tables are built at the gateway, and give key filters.
     BUILT_ROWS_MIN: u32 = 1000, Count "pushdown.colocated_join_rows", drawn 0..=16;
-    /// Windows and groups by a distribution column run in the shards if the gateway is estimated to need this many rows
-    /// or partial states for them.
-    SAVED_ROWS_MIN: u32 = 1000, Count "pushdown.colocated_stage_rows", drawn 0..=2;
 }
 
 /// What is known of a plan that can run in each shard.
@@ -57,7 +56,7 @@ struct ShardColumn {
 }
 
 /// The windows and groups above the last scan.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct Stages {
     /// The estimated rows or partial states that the gateway would fetch for them.
     saved_rows: f64,
@@ -65,6 +64,8 @@ pub(crate) struct Stages {
     is_served: bool,
     /// They return rows before they have read all.
     pub stops_early: bool,
+    /// They are only groups, whose ordinary operators pass the key filters of a join on to the scan.
+    pub takes_key_filters: bool,
     /// A condition follows one of them. Statistics say nothing about its rows.
     pub is_filtered: bool,
 }
@@ -74,7 +75,7 @@ impl Colocation {
     pub fn of_input(plan: &Plan) -> Option<Colocation> {
         let found = Colocation::of(plan, 0, false)?;
         let joins = found.built_rows.is_some_and(|rows| rows >= f64::from(BUILT_ROWS_MIN.get()));
-        let saves = found.stages.is_some_and(|stages| stages.saved_rows >= f64::from(SAVED_ROWS_MIN.get()));
+        let saves = found.stages.is_some_and(|stages| stages.saved_rows >= f64::from(STAGE_ROWS_MIN.get()));
         (joins || (saves && is_large(plan))).then_some(found)
     }
 
@@ -114,8 +115,13 @@ impl Colocation {
             {
                 let below = Colocation::of(input, depth + 1, flow.is_presorted)?;
                 let values = input.rows * (plan.columns.len() + partition_by.len() + order_by.len()) as f64;
-                let own = (flow.last_rank.is_some(), flow.is_presorted);
-                below.with_stage(partition_by, (input.rows, values), own)
+                let own = Stages {
+                    saved_rows: input.rows,
+                    is_served: flow.last_rank.is_some(),
+                    stops_early: flow.is_presorted,
+                    ..Stages::default()
+                };
+                below.with_stage(partition_by, own, values)
             }
             PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, presorted, .. }
                 if presorted.is_empty()
@@ -212,30 +218,27 @@ impl Colocation {
             self.stages.is_none() && calls.iter().all(|it| it.function.partial && !it.keeps_rows());
         let states = plan.rows * (keys.len() + 1 + calls.len() * STATE_VALUES) as f64;
         let kept = calls.iter().filter(|call| call.keeps_rows()).count() * STATE_VALUES / 2;
-        let estimates = match is_partial {
+        let (saved_rows, values) = match is_partial {
+            true if plan.rows * ROWS_PER_STATE_MAX < self.read_rows => (0.0, states),
             true => (plan.rows, states),
             false => (input.rows, states + input.rows * input.columns.len().max(kept) as f64),
         };
+        let own = Stages { saved_rows, is_served: is_partial, takes_key_filters: true, ..Stages::default() };
         let columns = self.columns_among(keys);
-        Some(Colocation { columns, ..self.with_stage(keys, estimates, (is_partial, false))? })
+        Some(Colocation { columns, ..self.with_stage(keys, own, values)? })
     }
 
     /// After a stage that needs all rows with equal keys together. `None` if they may lie in several shards (RA8).
-    fn with_stage(
-        self,
-        keys: &[Expr],
-        (saved_rows, held_values): (f64, f64),
-        (is_served, stops_early): (bool, bool),
-    ) -> Option<Colocation> {
+    fn with_stage(self, keys: &[Expr], own: Stages, held_values: f64) -> Option<Colocation> {
         if !keys.iter().any(|key| self.column(key).is_some_and(|column| !column.may_be_missing)) {
             return None;
         }
-        let stages = match self.stages {
-            None => Stages { saved_rows, is_served, stops_early, is_filtered: false },
-            Some(below) => {
-                Stages { is_served: false, stops_early: below.stops_early && stops_early, ..below }
-            }
-        };
+        let stages = self.stages.map_or(own, |below| Stages {
+            is_served: false,
+            stops_early: below.stops_early && own.stops_early,
+            takes_key_filters: below.takes_key_filters && own.takes_key_filters,
+            ..below
+        });
         Some(Colocation { held_values: self.held_values.max(held_values), stages: Some(stages), ..self })
     }
 

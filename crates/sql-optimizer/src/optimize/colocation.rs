@@ -12,10 +12,7 @@ use super::equalities::sides;
 use super::sargs::narrow;
 use super::tree_scan::scan_and_filter;
 use crate::logical::{ColId, Rel, split_and};
-use crate::plan::{JoinKind, TOP_ROWS_MAX, is_sent_to_shards, plain_distribution_column};
-
-/// The gateway computes a window over fewer rows.
-const WINDOW_ROWS_MIN: f64 = 1000.0;
+use crate::plan::{JoinKind, STAGE_ROWS_MIN, TOP_ROWS_MAX, is_sent_to_shards, plain_distribution_column};
 
 /// Each row of a tree can be made in one shard, from the rows there.
 pub(super) struct Placement {
@@ -43,7 +40,9 @@ impl Planner<'_> {
 
     /// Whether the shards will probably compute a window with this PARTITION BY.
     pub(super) fn has_window_in_shards(&self, rows: &Rel, keys: &[Expr]) -> bool {
-        self.is_by_shard(rows, keys) && self.rows(rows) >= WINDOW_ROWS_MIN && self.has_stages()
+        self.is_by_shard(rows, keys)
+            && self.rows(rows) >= f64::from(STAGE_ROWS_MIN.get())
+            && self.has_stages()
     }
 
     /// Whether the rows of a tree go to each of so many shards, for a join with `probed` rows.

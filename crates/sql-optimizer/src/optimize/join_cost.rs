@@ -14,7 +14,7 @@ use super::sargs::narrow;
 use super::special_indexes::SpecialIndexes;
 use super::tree_scan::scan_and_filter;
 use crate::logical::{ColId, Rel, split_and};
-use crate::plan::JoinKind;
+use crate::plan::{ANSWER_TO_TABLES, JoinKind};
 
 /// A row is put into a hash table.
 const BUILD: f64 = 1.5;
@@ -34,7 +34,6 @@ const SHARD_BUILD_ROWS_MIN: f64 = 1000.0;
 /// [`ANSWER_TO_TABLES`] times those of its hash tables. The operator decides that by their sizes.
 const SHARD_ANSWER_ROWS_MAX: f64 = 1500.0;
 const SHARD_LARGE_ANSWER_ROWS_MAX: f64 = 30_000.0;
-const ANSWER_TO_TABLES: f64 = 4.0;
 /// An outer, semi or anti join that builds from its left side gives up the order of that side, and returns rows late.
 const TURN: f64 = 3000.0;
 /// The start of a scan.

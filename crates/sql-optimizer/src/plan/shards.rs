@@ -10,11 +10,16 @@ use crate::logical::{same_expr, strip, volatile};
 
 /// The copies of a table may always have so many rows, however few the shards read.
 const SENT_ROWS_FREE: f64 = 4096.0;
+/// A join in shards spares the gateway rows if it returns at most so many times what its hash tables have.
+pub const ANSWER_TO_TABLES: f64 = 4.0;
 
 base::threshold! {
     /// A join in shards takes a table outside of shards along if the copies for all shards are estimated to have at most
     /// this many rows.
     SENT_ROWS_MAX: u32 = 256 << 10, Count "pushdown.colocated_sent_rows", drawn 64..=4096;
+    /// Windows and groups by a distribution column run in the shards if the gateway is estimated to need this many rows
+    /// or partial states for them.
+    pub STAGE_ROWS_MIN: u32 = 1000, Count "pushdown.colocated_stage_rows", drawn 0..=2;
 }
 
 /// Whether so many rows of a table should be sent to each shard of a join, which reads `read_rows` in all shards.
