@@ -107,7 +107,7 @@ pub(super) async fn require_absent(
     rows: &[&[Datum]],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
-    if writer.is_plain_insert && cx.tx.may_use_locks_ahead() {
+    if cx.tx.may_use_locks_ahead() {
         use_guesses(&writer.layout, keys, sources, cx)?;
     }
     if cx.tx.postpones(keys)
