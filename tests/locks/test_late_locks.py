@@ -73,7 +73,7 @@ class Scene:
             self.writer.pgconn.flush()
             progress = "SELECT sum(tuples_processed) > 0 FROM pg_stat_progress_copy WHERE datname = current_database()"
             eventually(lambda: self.rows(progress) == [(True,)])
-            assert self.rows(f"SELECT mode FROM pg_locks WHERE relation = '{partition}'::regclass") == [("RowExclusiveLock",)]
+            assert self.rows(f"SELECT mode FROM pg_locks WHERE relation = '{partition}'::regclass AND locktype = 'relation'") == [("RowExclusiveLock",)]
             yield copy
         self.writer.execute("COMMIT")
 
