@@ -15,7 +15,9 @@ use super::sargs::{self, Sarg, Test, narrow};
 use super::special_indexes::SpecialIndexes;
 use super::{Planner, inverted};
 use crate::logical::{ColId, expr_cols, strip, volatile};
-use crate::plan::{EarlyEnd, KeyBounds, SortKey, fixed_values, plain_distribution_column, shards_searched};
+use crate::plan::{
+    EarlyEnd, KeyBounds, STAGE_ROWS_MIN, SortKey, fixed_values, plain_distribution_column, shards_searched,
+};
 
 /// Cost of a seek in an index, in rows scanned.
 pub(super) const SEEK: f64 = 4.0;
@@ -322,7 +324,8 @@ fn path(
         wanted.needed.iter().copied().chain(read).all(|column| covered.contains(&column))
     };
     // A secondary index without bounds is worse than a scan of the table.
-    if !primary && index.predicate.is_none() && ranges.used.is_empty() && sorted == 0 && !covering {
+    let is_whole = !primary && index.predicate.is_none() && ranges.used.is_empty() && sorted == 0;
+    if is_whole && (!covering || leaves_shards(planner, wanted, index, scanned)) {
         return None;
     }
     // Only a search by key defers the update of a counter. So it must win against a scan of the smallest table.
@@ -352,6 +355,22 @@ fn path(
         cost,
         sort,
     })
+}
+
+/// Whether so many rows, which the shards might join or group by their distribution column, would come from an index
+/// outside of them.
+fn leaves_shards(
+    planner: &Planner<'_>,
+    wanted: &ScanRequest<'_>,
+    index: &IndexDescriptor,
+    rows: f64,
+) -> bool {
+    let table = wanted.table;
+    table.sharding.is_some()
+        && table.shard_key(index).is_none()
+        && planner.settings.seqscan
+        && rows >= f64::from(STAGE_ROWS_MIN.get())
+        && plain_distribution_column(table).is_some_and(|(ordinal, _)| wanted.needed.contains(&ordinal))
 }
 
 /// How much of the wanted order the entries of an index have. [`Path`] describes the fields.
