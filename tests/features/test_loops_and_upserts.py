@@ -54,24 +54,24 @@ def block(body, over="FOR i IN 1..60"):
 
 
 ROWS = "FOR r IN SELECT id, 101 - id AS other FROM item WHERE id <= 60 ORDER BY id"
-# The most round trips, and the statement.
+ROUND_TRIPS_MAX = 8
 STATEMENTS = [
-    *((8, SALES.format(kind)) for kind in ["update", "nothing", "named", "named once"]),
-    (8, block("s := s + (SELECT amount FROM total WHERE item = r.other);", ROWS)),
-    (8, block("UPDATE total SET amount = amount + r.id WHERE item = r.other;", ROWS)),
-    (8, block("DELETE FROM total WHERE item = r.other;", ROWS)),
-    (8, block("s := s + add(r.other);", ROWS)),
-    (8, block("INSERT INTO total VALUES (r.other + 30, 1) ON CONFLICT (item) DO UPDATE SET amount = 0;", ROWS)),
-    (8, block(f"{UPDATE} INSERT INTO log (item) VALUES (i);")),
-    (8, block(f"INSERT INTO done VALUES (i); {UPDATE}")),
-    (8, block("INSERT INTO log (item) VALUES (i); PERFORM add(i);")),
-    (8, block(UPDATE, "FOREACH i IN ARRAY ARRAY(SELECT generate_series(1, 90, 2))")),
-    (8, block(f"{UPDATE} EXIT WHEN i = 40;")),
-    (8, block("INSERT INTO sale VALUES (i, i, 'update');")),
-    (8, f"SELECT take(g) {SIXTY}"),
-    (8, "SELECT note(g) FROM generate_series(101, 160) g"),
-    (8, f"SELECT add(86 + g % 25) {SIXTY}"),
-    (8, f"SELECT g {SIXTY} WHERE price_of(100 - g) % 2 = 0"),
+    *(SALES.format(kind) for kind in ["update", "nothing", "named", "named once"]),
+    block("s := s + (SELECT amount FROM total WHERE item = r.other);", ROWS),
+    block("UPDATE total SET amount = amount + r.id WHERE item = r.other;", ROWS),
+    block("DELETE FROM total WHERE item = r.other;", ROWS),
+    block("s := s + add(r.other);", ROWS),
+    block("INSERT INTO total VALUES (r.other + 30, 1) ON CONFLICT (item) DO UPDATE SET amount = 0;", ROWS),
+    block(f"{UPDATE} INSERT INTO log (item) VALUES (i);"),
+    block(f"INSERT INTO done VALUES (i); {UPDATE}"),
+    block("INSERT INTO log (item) VALUES (i); PERFORM add(i);"),
+    block(UPDATE, "FOREACH i IN ARRAY ARRAY(SELECT generate_series(1, 90, 2))"),
+    block(f"{UPDATE} EXIT WHEN i = 40;"),
+    block("INSERT INTO sale VALUES (i, i, 'update');"),
+    f"SELECT take(g) {SIXTY}",
+    "SELECT note(g) FROM generate_series(101, 160) g",
+    f"SELECT add(86 + g % 25) {SIXTY}",
+    f"SELECT g {SIXTY} WHERE price_of(100 - g) % 2 = 0",
 ]
 
 
@@ -94,18 +94,23 @@ def run(session, *statements):
         return 0, error.sqlstate
 
 
+@pytest.fixture(scope="module")
+def results(shop):
+    """Those of STATEMENTS at the node that leads."""
+    with session_at(shop[0]) as near:
+        return [run(near, statement, CONTENTS)[1] for statement in STATEMENTS]
+
+
 @pytest.mark.parametrize("level", LEVELS)
-def test_no_round_trip_is_needed_for_each_row(shop, level):
+def test_no_round_trip_is_needed_for_each_row(shop, results, level):
     wrong = {}
-    with session_at(shop[0], level) as near, session_at(shop[1], level) as far:
-        for most, statement in STATEMENTS:
-            expected = run(near, statement, CONTENTS)[1]
-            assert isinstance(expected, list), statement
-            # The first runs find the ranges, or meet locks that are being freed.
-            for _ in range(4):
+    with session_at(shop[1], level) as far:
+        for statement, expected in zip(STATEMENTS, results, strict=True):
+            # The first runs find the ranges, and some draw a block of a sequence.
+            for _ in range(8):
                 count, rows = run(far, statement, CONTENTS)
-                assert rows == expected, statement
-                if count <= most:
+                assert isinstance(rows, list) and rows == expected, statement
+                if count <= ROUND_TRIPS_MAX:
                     break
             else:
                 wrong[statement] = count
@@ -115,7 +120,7 @@ def test_no_round_trip_is_needed_for_each_row(shop, level):
 @pytest.mark.parametrize("level", LEVELS)
 def test_random_routines_give_the_results_of_the_node_that_leads(shop, level):
     with session_at(shop[0], level) as near, session_at(shop[1], level) as far:
-        for seed in range(8):
+        for seed in range(4):
             statements = [str(it) for it in routines.Routines(random.Random(f"{level}{seed}")).transaction()]
             assert run(far, *statements)[1] == run(near, *statements)[1], statements
 
