@@ -143,10 +143,11 @@ def test_pv3_two_copies_at_once_both_commit(session, other):
 @pytest.mark.long
 @pytest.mark.parametrize("level", ["SERIALIZABLE", "READ COMMITTED"])
 @pytest.mark.parametrize("has_duplicate", [False, True])
-def test_k1_copies_with_interleaved_keys_conflict_only_on_equal_ones(fresh_node, level, has_duplicate):
-    """Each is too large for a replay, and the duplicate lies beyond the keys that it locks."""
-    fresh_node.sql("CREATE TABLE t (id int PRIMARY KEY, filler text)")
-    with ThreadPoolExecutor() as pool, fresh_node.connect() as even, fresh_node.connect() as odd:
+def test_k1_copies_with_interleaved_keys_conflict_only_on_equal_ones(start, level, has_duplicate):
+    """Each is too large for a replay, and the duplicate lies beyond the keys that it claims. Otherwise its COPY would wait."""
+    node = start(env={"HOLDFAST_TEST_THRESHOLDS": "contention.claimed_keys=10000", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"})
+    node.sql("CREATE TABLE t (id int PRIMARY KEY, filler text)")
+    with ThreadPoolExecutor() as pool, node.connect() as even, node.connect() as odd:
         for session, ids in ((even, range(0, 120_000, 2)), (odd, [*range(1, 120_000, 2), *[110_000] * has_duplicate])):
             session.execute("SET isolation_levels = 'postgresql'")
             session.execute(f"BEGIN ISOLATION LEVEL {level}")

@@ -6,7 +6,8 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from harness import eventually, psql
+from harness import psql
+from harness.far import await_waiter
 
 TABLES = ["shop", "customer", "item", "orders", "line", "note", "audit", "stock", "address", "mail"]
 SCHEMA = """
@@ -235,10 +236,6 @@ def test_a_failed_check_is_an_error_of_its_own_statement(far):
         with pytest.raises(errors.ForeignKeyViolation), far.transaction():
             far.execute("INSERT INTO line VALUES (500, 1, 300)")
         assert far.execute("SELECT count(*) FROM audit").fetchone() == (1,)
-
-
-def await_waiter(url):
-    eventually(lambda: psql(url, "-c", "SELECT count(*) FROM pg_locks WHERE NOT granted").strip() != "0")
 
 
 def test_a_waiting_upsert_holds_no_later_row(store, near, far):
