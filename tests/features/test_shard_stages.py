@@ -187,6 +187,10 @@ def test_colocated_tables_are_joined_before_other_rows(session):
     assert shards_used(session, query) == {4}, explained(session, query)
 
 
+def test_a_plain_scan_keeps_a_narrow_index_outside_of_shards(session):
+    assert "sale_item_idx" in explained(session, "SELECT tenant, id FROM sale WHERE item % 5 = 0")
+
+
 def test_a_huge_tenant_is_left_to_the_gateway(session):
     session.execute(f"""CREATE TABLE skewed (tenant int, id int, PRIMARY KEY (tenant, id)) {SHARDS};
         INSERT INTO skewed SELECT CASE WHEN g <= 3000 THEN 0 ELSE g END, g FROM generate_series(1, 3100) g""")

@@ -366,7 +366,8 @@ fn leaves_shards(
     rows: f64,
 ) -> bool {
     let table = wanted.table;
-    table.sharding.is_some()
+    planner.combines_rows
+        && table.sharding.is_some()
         && table.shard_key(index).is_none()
         && planner.settings.seqscan
         && rows >= f64::from(STAGE_ROWS_MIN.get())

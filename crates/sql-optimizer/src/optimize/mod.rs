@@ -113,6 +113,8 @@ pub(crate) struct Planner<'a> {
     pub(crate) has_barriers: bool,
     /// The tables that the statement reads with SKIP LOCKED.
     queues: HashSet<catalog::DescriptorId>,
+    /// The statement has a join, groups or a window, which the shards of a table might compute.
+    combines_rows: bool,
     /// The statement has a locking clause.
     locks_rows: bool,
     /// The columns of the partitions and children that scans may read.
@@ -248,6 +250,7 @@ fn plan_once(
         next_cte: 0,
         has_barriers: false,
         queues: HashSet::default(),
+        combines_rows: false,
         locks_rows: false,
         members: HashMap::default(),
         partitions: Choice::default(),
@@ -286,6 +289,11 @@ fn plan_once(
     }
 
     let root = rewrite::rewrite(&mut planner, root);
+    let combines = |rel: &Rel| match rel {
+        Rel::Aggregate { group, .. } => !group.is_empty(),
+        _ => matches!(rel, Rel::Join { .. } | Rel::Distinct { .. } | Rel::Window { .. }),
+    };
+    planner.combines_rows = ctes.iter().map(|cte| &cte.rel).chain([&root]).any(|rel| rel.any(&combines));
     let mut outline = None;
     if depends
         .iter()
