@@ -198,6 +198,18 @@ def test_under_a_kept_snapshot_truncate_waits_for_copy(scene):
     assert scene.written() == [("event2", 7)]
 
 
+@pytest.mark.parametrize("ddl", ["DROP TABLE event2", "ALTER TABLE event ATTACH PARTITION spare FOR VALUES FROM (9) TO (10)"], ids=["drop", "attach"])
+def test_ddl_that_would_fail_a_load_waits_at_the_parent(scene, ddl):
+    """ATTACH only does so for a parent with both a foreign key and a default partition."""
+    scene.other.execute("""CREATE TABLE kind (v int PRIMARY KEY); INSERT INTO kind VALUES (-1), (0), (7);
+        CREATE TABLE spare (LIKE event); ALTER TABLE event ADD FOREIGN KEY (v) REFERENCES kind""")
+    with scene.copying("SERIALIZABLE", 1, "event1") as copy:
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            scene.other.execute(f"SET lock_timeout = '20ms'; {ddl}")
+        copy.write("2\t7\t7\n")
+    assert scene.written() == [("event2", 7)]
+
+
 def test_a_late_lock_obeys_lock_timeout_and_ends_with_its_savepoint(scene):
     scene.other.execute("BEGIN; LOCK TABLE event2")
     scene.writer.execute("SET lock_timeout = '20ms'; BEGIN ISOLATION LEVEL READ COMMITTED; SAVEPOINT s")

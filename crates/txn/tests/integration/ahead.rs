@@ -1,4 +1,4 @@
-//! The memory of reads, and reads ahead (RA1 to RA7, W8, W9).
+//! The memory of reads, and reads ahead (RA1 to RA7, W8 to W10).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -182,6 +182,23 @@ async fn a_row_that_was_locked_ahead_is_guarded_from_the_try() {
         assert_eq!((used, world.reads()), (Some(vec![Some(Bytes::from("old"))]), 0));
         txn.put(key("a"), Bytes::from("older")).unwrap();
         assert_eq!(txn.commit().await.is_ok(), commits, "{bug:?}");
+    }
+}
+
+/// W10.
+#[tokio::test(start_paused = true)]
+async fn a_duplicate_that_was_not_locked_counts_only_while_the_snapshot_has_it() {
+    for (deleted, expected) in [("b", Some(vec![Some(Bytes::from("old"))])), ("a", None)] {
+        let world = World::new(Duration::ZERO).await;
+        let (mut txn, claim) = (world.begin(), for_update().with_purpose(proto::LockPurpose::Claim));
+        txn.set_isolation(txn::Isolation::ReadCommitted);
+        assert!(txn.lock_ahead(vec![WantedLocks::of_rows(claim, vec![key("a")])]).await);
+        let mut other = world.begin();
+        other.delete(key(deleted)).unwrap();
+        other.commit().await.unwrap();
+        txn.begin_statement().unwrap();
+        assert!(txn.want_duplicates() && txn.read_ahead().await);
+        assert_eq!(txn.use_claims_ahead(&[key("a")], claim).unwrap(), expected, "{deleted}");
     }
 }
 
