@@ -210,7 +210,12 @@ impl KvSender for OverWire {
         use proto::wire::message::{decode, encode};
         Box::pin(async move {
             let begun = request.begun_mut().and_then(Option::take);
+            let guards = request.guards_mut().and_then(Option::take);
             let mut request: Request = decode(&encode(&request)).expect("a request can be decoded");
+            // A call carries these beside its request.
+            if let Some(there) = request.guards_mut() {
+                *there = guards;
+            }
             // This part is only for ranges on the same node, and is not encoded.
             if let Some(there) = request.begun_mut() {
                 *there = begun;
