@@ -1,4 +1,4 @@
-"""Loads make no needless pass over their rows, and COPY uses two cores. The tests count files, keys and lines."""
+"""Loads make no needless pass over their rows, and COPY uses two cores. The tests count keys and lines."""
 
 import signal
 
@@ -8,8 +8,7 @@ import pytest
 import harness
 
 ROWS = 20_000
-PINS = "load.private_bytes=20000,load.block_bytes=600000,node.ingest_memory_bytes=4096"
-PINS += ",sql.copy_batch_rows=100,sql.copy_ahead_bytes=100"
+PINS = "load.private_bytes=20000,sql.copy_batch_rows=100,sql.copy_ahead_bytes=100"
 FILL = f"CREATE TABLE t AS SELECT i AS id, md5(i::text) || md5('a' || i) AS note FROM generate_series(1, {ROWS}) i"
 
 
@@ -28,17 +27,6 @@ def copy(session, changes, options=""):
     """Sends 1,000 lines in one message, some of them changed."""
     with session.cursor().copy(f"COPY t FROM STDIN {options}") as stream:
         stream.write("".join(changes.get(n, f"{n}\t2026-01-01 12:00") + "\n" for n in range(1, 1001)))
-
-
-def test_the_file_of_a_block_is_written_once(node):
-    node.sql(FILL)
-    node.sql("ALTER TABLE t ADD PRIMARY KEY (id)")
-    assert node.sql("SELECT count(*) FROM t") == [(ROWS,)]
-    assert node.stop() == 0
-    files = [path.read_bytes() for path in (node.directory / "engine/data").glob("*.sst")]
-    # The file of a compaction lacks this property.
-    ingested = [b"external_sst_file" in file for file in files if len(file) > 100_000]
-    assert len(ingested) >= 4 and all(ingested), ingested
 
 
 def test_create_table_as_reads_an_unchanged_table_once(node):

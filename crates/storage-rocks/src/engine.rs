@@ -161,7 +161,7 @@ impl RocksEngine {
     pub fn compact(&self, space: Space) -> Result<()> {
         let cf = self.shared.column_family(space)?;
         self.newest.release();
-        // Also the files of the last level.
+        // Also the files of the last level. Otherwise RocksDB may still rewrite them by itself later.
         let mut options = rocksdb::CompactOptions::default();
         options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::Force);
         self.shared.db.compact_range_cf_opt(cf, None::<&[u8]>, None::<&[u8]>, &options);

@@ -194,11 +194,6 @@ impl Options {
             // remembers that place for each range and kind of key, and needs no search. This option has no setter.
             options =
                 options.get_options_from_string("memtable_insert_with_hint_prefix_extractor=capped:10")?;
-        } else {
-            // A file that is ingested while any snapshot is open gets a sequence number. By default RocksDB then writes it
-            // again only to remove that number. So it would drop what snapshots have kept, but `reclaim` does that.
-            options =
-                options.get_options_from_string(format!("bottommost_file_compaction_delay={}", u32::MAX))?;
         }
         if space != Space::Log {
             // After each deletion of a span, the next read sorts all such deletions in the memtable again. They are too

@@ -1,8 +1,7 @@
 //! [`Garbage`]: remembers what was deleted, and chooses the compactions that give its disk space back.
 //!
 //! A deletion only writes a mark. RocksDB drops the data when a compaction brings the two together, and it compacts
-//! only when levels grow. So without further writes, deleted data would stay for ever. A compaction also keeps what an
-//! open snapshot sees, so a deletion is planned only when the older snapshots have ended.
+//! only when levels grow. So without further writes, deleted data would stay for ever.
 //!
 //! ```text
 //!   deletions           ─────────        · · ·             ··········
@@ -56,8 +55,6 @@ struct State {
     is_growing: bool,
     /// How many looks have seen deletions that are in no plan yet.
     postponed: u32,
-    /// The lowest sequence number of the deletions that the last plan has left out because of a snapshot.
-    held_from: Option<u64>,
     plan: VecDeque<Slice>,
 }
 
@@ -77,8 +74,6 @@ struct Deletion {
     bytes: u64,
     /// The number of single keys.
     keys: u64,
-    /// No snapshot with at least this sequence number of RocksDB sees what was deleted.
-    sequence: u64,
 }
 
 impl Garbage {
@@ -101,26 +96,19 @@ impl Garbage {
                     // Now, because a snapshot of a range fills the same slice again. The log's write-ahead log also has
                     // the entries that are in no other file yet.
                     let bytes = slice.bytes(shared).max(if is_log { BYTES_MIN } else { 0 });
-                    self.add(Deletion {
-                        slice,
-                        bytes,
-                        keys: 0,
-                        sequence: shared.db.latest_sequence_number(),
-                    });
+                    self.add(Deletion { slice, bytes, keys: 0 });
                 }
             }
         }
         if let Some((space, first, last, keys)) = single {
             let slice = Slice { space, start: first.to_vec(), end: [last, &[0]].concat() };
-            self.add(Deletion { slice, bytes: 0, keys, sequence: shared.db.latest_sequence_number() });
+            self.add(Deletion { slice, bytes: 0, keys });
         }
     }
 
     /// Finds the marks that an earlier run has left in the files.
     pub fn recall(&self, shared: &Shared) {
-        let files = shared.db.live_files().unwrap_or_default();
-        let last_level = files.iter().map(|file| file.level).max().filter(|level| *level > 0);
-        for file in files {
+        for file in shared.db.live_files().unwrap_or_default() {
             let space = Space::ALL.into_iter().find(|space| space.name() == file.column_family_name);
             if let (Some(space), Some(start), Some(end)) = (space, file.start_key, file.end_key)
                 && file.num_deletions > 0
@@ -128,11 +116,8 @@ impl Garbage {
                 let slice = Slice { space, start, end: [&end[..], &[0]].concat() };
                 // The marks of ranges are counted as one key each. A file that has little else is such a deletion.
                 let is_bare = 2 * file.num_deletions >= file.num_entries;
-                // The last level has marks only where a snapshot has kept the deleted data beside them.
-                let was_held = space == Space::Mvcc && Some(file.level) == last_level;
-                let is_garbage = (is_bare || was_held) && file.num_deletions < KEYS_MIN;
-                let bytes = if is_garbage { slice.bytes(shared) } else { 0 };
-                self.add(Deletion { slice, bytes, keys: file.num_deletions, sequence: 0 });
+                let bytes = if is_bare && file.num_deletions < KEYS_MIN { slice.bytes(shared) } else { 0 };
+                self.add(Deletion { slice, bytes, keys: file.num_deletions });
             }
         }
     }
@@ -153,7 +138,6 @@ impl Garbage {
                     deletion.slice.end = std::mem::take(&mut next.slice.end).max(deletion.slice.end.clone());
                     (deletion.bytes, deletion.keys) =
                         (deletion.bytes + next.bytes, deletion.keys + next.keys);
-                    deletion.sequence = deletion.sequence.max(next.sequence);
                 }
                 joins
             });
@@ -162,7 +146,7 @@ impl Garbage {
 
     /// The next slice to compact. Before it makes a new plan, it calls `flush`.
     pub fn next(&self, shared: &Shared, flush: impl FnOnce() -> Result<()>) -> Result<Option<Slice>> {
-        let deletions: Vec<Deletion> = {
+        let deletions = {
             let mut state = self.state.lock();
             if self.log_bytes.swap(0, Ordering::Relaxed) > LOG_IDLE_BYTES {
                 return Ok(None);
@@ -170,10 +154,7 @@ impl Garbage {
             if let Some(slice) = state.plan.pop_front() {
                 return Ok(Some(slice));
             }
-            // Under the lock, so that it follows each deletion in the list.
-            let oldest = oldest_snapshot(shared);
-            let is_released = state.held_from.take_if(|sequence| *sequence <= oldest).is_some();
-            let is_growing = std::mem::take(&mut state.is_growing) || is_released;
+            let is_growing = std::mem::take(&mut state.is_growing);
             if is_growing && state.postponed < POSTPONED_MAX {
                 state.postponed += 1;
                 return Ok(None);
@@ -181,9 +162,7 @@ impl Garbage {
             if std::mem::take(&mut state.postponed) == 0 {
                 return Ok(None);
             }
-            let unseen = state.deletions.extract_if(.., |deletion| deletion.sequence <= oldest).collect();
-            state.held_from = state.deletions.iter().map(|deletion| deletion.sequence).min();
-            unseen
+            std::mem::take(&mut state.deletions)
         };
         let planned = plan(shared, &deletions, flush);
         let mut state = self.state.lock();
@@ -194,14 +173,6 @@ impl Garbage {
         state.deletions.extend(deletions.into_iter().filter(|deletion| !is_planned(deletion)));
         state.plan = planned?.into();
         Ok(state.plan.pop_front())
-    }
-}
-
-/// The sequence number of the oldest open snapshot, or one above all others.
-fn oldest_snapshot(shared: &Shared) -> u64 {
-    match shared.db.property_int_value("rocksdb.oldest-snapshot-sequence") {
-        Ok(Some(sequence @ 1..)) => sequence,
-        _ => u64::MAX,
     }
 }
 

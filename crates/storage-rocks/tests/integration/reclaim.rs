@@ -70,25 +70,6 @@ fn deleted_rows_leave_the_files() {
 }
 
 #[test]
-fn a_snapshot_holds_back_only_the_deletions_that_it_does_not_show() {
-    for by_range in [false, true] {
-        let dir = TempDir::new().unwrap();
-        let engine = open(dir.path(), &small_files()).unwrap().data;
-        fill(&engine, Space::Mvcc);
-        engine.compact(Space::Mvcc).unwrap();
-        delete(&engine, Space::Mvcc, 0..3000, by_range);
-        let snapshot = engine.snapshot().unwrap();
-        delete(&engine, Space::Mvcc, 5000..ROWS, by_range);
-        assert!(reclaim(&engine) > 0);
-        assert_eq!((reclaim(&engine), megabytes(&dir, "data")), (0, 5));
-
-        drop(snapshot);
-        assert!(reclaim(&engine) > 0);
-        assert_eq!(megabytes(&dir, "data"), 2);
-    }
-}
-
-#[test]
 fn deletions_of_an_earlier_run_are_found() {
     for by_range in [false, true] {
         let dir = TempDir::new().unwrap();
