@@ -37,6 +37,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("security", 2),
     ("datum", 2),
     ("external-storage", 2),
+    ("history", 3),
     ("sql-eval", 3),
     ("outbound", 4),
     ("bucket-client", 5),
