@@ -67,6 +67,7 @@ pub mod sample_source;
 pub mod seldom_used;
 pub mod sequence;
 mod services;
+pub mod session_samples;
 pub mod settings;
 mod signal;
 pub mod state;
