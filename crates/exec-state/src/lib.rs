@@ -50,6 +50,7 @@ pub mod notify;
 mod observer;
 mod older_definitions;
 mod open_writers;
+pub mod past;
 pub mod planted;
 pub mod private_load;
 pub mod publisher;

@@ -155,6 +155,7 @@ pub struct Node {
     pub channels: Channels,
     pub advisory: Arc<Manager>,
     pub(crate) gateways: OnceLock<Arc<dyn Gateways>>,
+    pub(crate) past: OnceLock<Arc<history::History>>,
     pub counters: Counters,
     pub statement_stats: StatementStats,
     /// The counters of tables, indexes and databases.
@@ -298,6 +299,7 @@ impl Node {
             advisory,
             waits,
             gateways: OnceLock::new(),
+            past: OnceLock::new(),
             ids: crate::running_ids::RunningIds::new(&catalog),
             catalog,
             sequences: Sequences::new(&parts.coordinator, &parts.env),

@@ -1,0 +1,35 @@
+//! [`Query`]: which records a reader wants.
+
+use serde::{Deserialize, Serialize};
+
+use crate::record::{Kind, Record};
+
+/// A choice of records.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Query {
+    /// Their kind.
+    pub kind: Kind,
+    /// The earliest moment, which is included.
+    pub from: i64,
+    /// The latest moment, which is included.
+    pub to: i64,
+    /// Only records of the statement with this fingerprint. Metrics and events have none.
+    pub query_id: Option<u64>,
+    /// If more records match, the answer has the newest ones.
+    pub limit: usize,
+}
+
+impl Query {
+    /// Whether the record is one of those that are asked for.
+    pub fn matches(&self, record: &Record) -> bool {
+        let query_id = match record {
+            Record::Statement(record) => Some(record.query_id),
+            Record::Session(record) => Some(record.query_id),
+            Record::Execution(record) => Some(record.query_id),
+            Record::Metrics(_) | Record::Event(_) => None,
+        };
+        record.kind() == self.kind
+            && (self.from..=self.to).contains(&record.at())
+            && (self.query_id.is_none() || self.query_id == query_id)
+    }
+}
