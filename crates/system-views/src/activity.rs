@@ -5,7 +5,7 @@ use catalog::system_tables::statistics::{PG_STAT_ACTIVITY, PG_STAT_GSSAPI, PG_ST
 use datum::{Batch, Datum, Result};
 
 use super::rows::{Rows, optional, text};
-use super::{VirtualContext, VirtualTable, virtual_table};
+use super::{HIDDEN, VirtualContext, VirtualTable, virtual_table};
 
 /// The tables of this file.
 pub static TABLES: &[VirtualTable] = &[
@@ -52,7 +52,7 @@ fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("backend_type", text(if is_walsender { "walsender" } else { "client backend" })),
             ]);
         } else {
-            row.extend([("client_port", Datum::Null), ("query", text("<insufficient privilege>"))]);
+            row.extend([("client_port", Datum::Null), ("query", text(HIDDEN))]);
         }
         rows.push(row);
     }

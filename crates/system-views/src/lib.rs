@@ -89,7 +89,7 @@ pub use state::{
     ClusterReport, Connection, Cursor, JobStatus, Lock, LockTarget, PreparedStatement, SessionState, Setting,
     SlotView, StatementStatistics, StoredJob, Topic,
 };
-pub use statements::{is_multi_range_view, is_new_column, is_reported};
+pub use statements::{HIDDEN, is_multi_range_view, is_new_column, is_reported};
 pub use user_types::type_schema_and_name;
 
 /// The input for the rows of a virtual table.

@@ -19,7 +19,8 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&HOLDFAST_SCHEDULES, schedules),
 ];
 
-const HIDDEN: &str = "<insufficient privilege>";
+/// What a role sees in place of a statement that it may not see.
+pub const HIDDEN: &str = "<insufficient privilege>";
 
 /// Whether a table shows statement statistics or jobs. The first release does not have these tables.
 pub fn is_reported(id: DescriptorId) -> bool {

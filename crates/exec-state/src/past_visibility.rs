@@ -1,0 +1,33 @@
+//! Who sees which records of the history, in SQL and in the console.
+//!
+//! The past shows a role nothing that the present would have hidden from it. A member of pg_read_all_stats sees all.
+//!
+//! | record | another role sees | as in |
+//! |---|---|---|
+//! | metrics, events of nodes | none | the console's page of nodes |
+//! | statements, samples, executions, events of sessions | those of the roles whose rights it has | pg_stat_activity |
+//! | the blocker in such a record | who it is; what it does only with the rights of its role | pg_stat_activity |
+
+use history::{Blocker, Record};
+
+/// The record without what the reader may not see, or `None` if it may see nothing of it.
+///
+/// `sees_all`: the reader has the rights of pg_read_all_stats. `has_role`: it has those of the role with this OID.
+/// A blocker whose work is hidden has an empty state.
+pub fn visible(mut record: Record, sees_all: bool, has_role: &dyn Fn(u32) -> bool) -> Option<Record> {
+    if sees_all {
+        return Some(record);
+    }
+    let (role, blocker) = match &mut record {
+        Record::Metrics(_) => return None,
+        Record::Statement(interval) => (interval.role, None),
+        Record::Session(sample) => (sample.client.role, sample.blocker.as_mut()),
+        Record::Execution(execution) => (execution.client.role, execution.blocker.as_mut()),
+        Record::Event(event) => (event.client.as_ref()?.role, None),
+    };
+    if let Some(blocker) = blocker.filter(|blocker| !has_role(blocker.client.role)) {
+        let client = std::mem::take(&mut blocker.client);
+        *blocker = Blocker { client, statement: system_views::HIDDEN.to_owned(), ..Blocker::default() };
+    }
+    has_role(role).then_some(record)
+}
