@@ -108,6 +108,10 @@ impl Histogram {
     pub fn count(&self) -> u64 {
         sum_of(self.0.iter().flat_map(|cells| &cells.buckets))
     }
+    /// The count of each bucket. Bucket `i` ends at 2^`i` µs, except the last one, which has no upper end.
+    pub fn buckets(&self) -> Vec<u64> {
+        (0..=BUCKETS).map(|i| sum_of(self.0.iter().map(|cells| &cells.buckets[i]))).collect()
+    }
 }
 
 #[derive(Clone)]
