@@ -15,7 +15,7 @@ use proto::{BatchAnswer, BatchPage, ScanRows};
 use sql::plan::{ANSWER_TO_TABLES, Plan};
 use sql_eval::grouping::Grouping;
 use sql_eval::join::ColumnFilter;
-use sql_eval::program::{JoinCounts, Output};
+use sql_eval::program::{ColocatedJoin, JoinCounts, Output};
 
 use super::ahead::is_limited;
 use super::dry_run::stopped;
@@ -32,8 +32,6 @@ const CODE_BYTES_MAX: usize = 1 << 20;
 const STAGE_MEMORY: u64 = 4;
 /// An answer may exceed [`OUTPUT_BYTES_MAX`] so many times, if the gateway would otherwise fetch at least as much.
 const LARGE_ANSWER: f64 = 16.0;
-/// A leaseholder allows its answers only a part of the memory of a batch. So their bytes count this many times.
-const ANSWER_WEIGHT: f64 = 8.0;
 /// A batch leaves room for shards that are so many times as large as estimated.
 const MARGIN: f64 = 2.0;
 /// A key filter is taken to drop most groups if it is small, or if there are so many groups for each of its words.
@@ -253,7 +251,7 @@ fn batch_shards(
         returned = returned.min(returned_max / 4.0);
     }
     let by_rows = (f64::from(READ_ROWS_MAX.get()) * shards as f64 / colocation.read_rows) as usize;
-    let needed = MARGIN * (built + held).max(returned * ANSWER_WEIGHT);
+    let needed = MARGIN * (built + held).max(returned * ColocatedJoin::ANSWER_WEIGHT as f64);
     let by_memory = (txn::JOIN_BYTES_MAX.get() as f64 / needed) as usize;
     let fits = built <= work_mem as f64 && held <= work_mem as f64 * STAGE_MEMORY as f64;
     (by_rows > 0 && fits && returned <= returned_max)

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use admission::Admission;
 use base::version::{ClusterVersion, Version};
+use storage::engine::share_of_block_cache;
 
 use crate::pending_writes::PendingWrites;
 
@@ -104,9 +105,7 @@ impl Default for Config {
 impl Config {
     /// The defaults for a data engine with a block cache of this size; 0 if it has none.
     pub fn for_block_cache(bytes: u64) -> Config {
-        let share = (bytes > 0).then_some((bytes / 4).min(1 << 30) as usize);
-        let head_cache_bytes = HEAD_CACHE_BYTES.changed().or(share).unwrap_or(HEAD_CACHE_BYTES.get());
-        Config { head_cache_bytes, ..Config::default() }
+        Config { head_cache_bytes: share_of_block_cache(bytes, &HEAD_CACHE_BYTES), ..Config::default() }
     }
 
     /// Rejects settings that contradict each other.

@@ -14,6 +14,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use base::thresholds::Threshold;
 use bytes::Bytes;
 
 use crate::batch::WriteBatch;
@@ -218,6 +219,13 @@ pub struct EngineStats {
     pub volume_bytes: u64,
     /// Space of that file system that this process can still use.
     pub volume_free_bytes: u64,
+}
+
+/// The size of a store in memory that grows with a block cache of `cache_bytes`: a quarter of that, and at most 1 GiB.
+/// It is `own` if a test has changed that threshold, or if there is no block cache (0).
+pub fn share_of_block_cache(cache_bytes: u64, own: &Threshold<usize>) -> usize {
+    let share = (cache_bytes > 0).then_some((cache_bytes / 4).min(1 << 30) as usize);
+    own.changed().or(share).unwrap_or(own.get())
 }
 
 /// The state of an engine at one moment.

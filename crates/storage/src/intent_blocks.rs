@@ -33,7 +33,7 @@ use self::block::{Block, Blocks, prefix_of};
 use self::cursor::BlockSnapshot;
 use self::rewrite::Change;
 use crate::batch::WriteBatch;
-use crate::engine::{CursorOptions, Engine, EngineStats, Health, Snapshot, Space};
+use crate::engine::{CursorOptions, Engine, EngineStats, Health, Snapshot, Space, share_of_block_cache};
 use crate::error::Result;
 use crate::keys::{decode_intent_block_key, intent_block_key, intent_blocks_span};
 use crate::planted::{self, Bug};
@@ -58,10 +58,9 @@ pub struct BlockLimits {
 impl BlockLimits {
     /// For an engine with a block cache of this size; 0 if it has none.
     pub fn new(version: ClusterVersion, cache_bytes: u64, metrics: &Registry) -> BlockLimits {
-        let share = (cache_bytes > 0).then_some((cache_bytes / 4).min(1 << 30) as usize);
         BlockLimits {
             version,
-            bytes_max: BLOCKS_BYTES.changed().or(share).unwrap_or(BLOCKS_BYTES.get()),
+            bytes_max: share_of_block_cache(cache_bytes, &BLOCKS_BYTES),
             bytes: metrics.gauge("storage_intent_blocks_bytes", &[], "Memory of the blocks of intents."),
             intents: metrics.counter(
                 "storage_block_intents_total",

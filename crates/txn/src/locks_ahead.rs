@@ -10,7 +10,6 @@
 mod claims;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::time::Duration;
 
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
@@ -20,10 +19,8 @@ use crate::buffer::{OwnWrites, Sequence};
 use crate::error::Error;
 use crate::isolation::SnapshotRule;
 use crate::planted::{self, Bug};
+use crate::shared_snapshot::AGE_MAX;
 use crate::transaction::Transaction;
-
-/// No statement begins with older ones. A routine may poll for the commit of a transaction that waits for one of them.
-const AGE_MAX: Duration = Duration::from_secs(1);
 
 /// Keys that are to get the same lock ahead.
 pub struct WantedLocks {

@@ -10,8 +10,9 @@ use crate::planted::{self, Bug};
 use crate::transaction::Transaction;
 use crate::view::{Snapshot, View};
 
-/// No statement begins with an older one. A routine may poll for another transaction's commit.
-const AGE_MAX: Duration = Duration::from_secs(1);
+/// No statement begins with an older shared snapshot (W8) or older locks ahead (W9). A routine may poll for another
+/// transaction's commit, and that transaction may wait for one of the locks.
+pub(crate) const AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The transaction has read nothing at a later snapshot, and has asked for no lock since this one.
 pub(crate) struct SharedSnapshot {

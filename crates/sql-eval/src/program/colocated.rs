@@ -55,6 +55,10 @@ impl ColocatedScan {
 }
 
 impl ColocatedJoin {
+    /// The bytes of a batch limit the hash tables. The answers go into one message, so each of their bytes counts this
+    /// many times.
+    pub const ANSWER_WEIGHT: u64 = 8;
+
     /// The spans of all scans.
     pub fn spans(&self) -> impl Iterator<Item = &Span> {
         self.scans.iter().flat_map(|scan| &scan.spans)

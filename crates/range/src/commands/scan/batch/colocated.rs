@@ -10,8 +10,6 @@ use sql_eval::window::Pending;
 use super::Reading;
 use crate::commands::scan::{Pass, Source};
 
-/// The bytes of a batch limit the hash tables. The answers, which go into one message, may have this part of them.
-const ANSWER_PART: u64 = 8;
 /// So many steps of stages count as one key.
 const STEPS_PER_KEY: u64 = 16;
 
@@ -51,7 +49,7 @@ impl Reading<'_> {
     ) -> Result<Option<BatchPage>, KvError> {
         let mut runner = ColocatedRunner::default();
         let mut bytes_left = byte_limit.min(self.request.bytes_max);
-        let answer_bytes_max = byte_limit.min(self.request.bytes_max / ANSWER_PART);
+        let answer_bytes_max = byte_limit.min(self.request.bytes_max / ColocatedJoin::ANSWER_WEIGHT);
         let mut examined = 0;
         for (position, scan) in join.scans.iter().enumerate() {
             let is_last = position + 1 == join.scans.len();
@@ -92,7 +90,7 @@ impl Reading<'_> {
                 if bytes > answer_bytes_max {
                     return Ok(None);
                 }
-                self.budget.bytes = self.budget.bytes.saturating_sub(bytes * ANSWER_PART);
+                self.budget.bytes = self.budget.bytes.saturating_sub(bytes * ColocatedJoin::ANSWER_WEIGHT);
             }
         }
         Ok(Some(BatchPage { rows: ScanRows::Program(runner.finish()?), resume: None, examined }))
