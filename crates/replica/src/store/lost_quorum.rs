@@ -101,8 +101,9 @@ impl Store {
 /// # Errors
 /// If an engine fails, or a replica to keep does not exist.
 pub async fn carry_out(env: &Env, engines: &Engines, node: NodeId, orders: &Orders) -> Result<(), OpenError> {
-    let engines =
-        &Engines { data: Arc::new(IntentBlocks::open(engines.data.clone(), None)?), ..engines.clone() };
+    let inner = engines.data.clone();
+    let blocks = env.run_blocking(move || IntentBlocks::open(inner, None)).await?;
+    let engines = &Engines { data: Arc::new(blocks), ..engines.clone() };
     let opened = engines.clone();
     env.run_blocking(move || recover_snapshots(&*opened.data).and_then(|()| removal::resume(&opened)))
         .await?;
