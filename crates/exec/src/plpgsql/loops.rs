@@ -199,7 +199,7 @@ impl Interpreter<'_, '_> {
                     break;
                 }
                 if let Some(row) = watched {
-                    self.prepare_rounds(rounds, &row, &mut fetched.clone()).await?;
+                    self.prepare_rounds(rounds, &row, &mut fetched.as_slice().iter().cloned()).await?;
                 }
             }
         }
