@@ -37,8 +37,6 @@ const MARGIN: f64 = 2.0;
 /// A key filter is taken to drop most groups if it is small, or if there are so many groups for each of its words.
 const SMALL_FILTER_WORDS: usize = 64;
 const GROUPS_PER_WORD: f64 = 16.0;
-/// After so many batches in a row without an answer, the gateway takes all shards. One huge shard can spend a batch.
-const FUTILE_BATCHES_MAX: u32 = 2;
 
 base::threshold! {
     /// The estimated rows that a batch of colocated joins reads. If one shard has more, the gateway joins.
@@ -46,6 +44,9 @@ base::threshold! {
     /// The gateway joins if the rows that a colocated join returns for one shard are estimated to be larger. They would
     /// cost as much as its inputs. Windows, groups and joins with large hash tables may return 16 times as much.
     OUTPUT_BYTES_MAX: u32 = 128 << 10, Bytes "pushdown.colocated_output_bytes", drawn 1024..=(64 << 10);
+    /// After so many batches of colocated joins in a row without an answer, the gateway takes all remaining shards. One
+    /// huge shard can spend a batch.
+    FUTILE_BATCHES_MAX: u32 = 2, Count "pushdown.colocated_futile_batches", pinned 1..=1024;
 }
 
 /// The operator of a node that may run in the shards, and whose ordinary operator is `rows`.
@@ -225,7 +226,7 @@ impl<'p> ShardJoin<'p> {
             }
         }
         self.futile_batches = if has_progress { 0 } else { self.futile_batches + 1 };
-        if self.futile_batches >= FUTILE_BATCHES_MAX {
+        if self.futile_batches >= FUTILE_BATCHES_MAX.get() {
             refused.extend(std::mem::take(&mut self.waiting));
         }
         if self.waiting.is_empty() && refused.is_empty() {

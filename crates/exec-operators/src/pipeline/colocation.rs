@@ -19,13 +19,14 @@ use crate::key_filters::key_column;
 const DEPTH_MAX: usize = 24;
 /// The state of an aggregate in a group needs about the memory of so many values, and a row that it keeps half of that.
 const STATE_VALUES: usize = 6;
-/// If a partial state stands for more rows, ordinary scans are quicker: they have several threads.
-const ROWS_PER_STATE_MAX: f64 = 32.0;
 
 base::threshold! {
     /// Joins on distribution columns run in the shards if their hash tables are estimated to have this many rows.
     /// Smaller tables are built at the gateway, and give key filters.
     BUILT_ROWS_MIN: u32 = 1000, Count "pushdown.colocated_join_rows", drawn 0..=16;
+    /// If a partial state of a group stands for more rows, ordinary scans are quicker than a stage in the shards: they
+    /// have several threads.
+    ROWS_PER_STATE_MAX: u32 = 32, Count "pushdown.colocated_state_rows", pinned 1..=65_536;
 }
 
 /// What is known of a plan that can run in each shard.
@@ -219,7 +220,7 @@ impl Colocation {
         let states = plan.rows * (keys.len() + 1 + calls.len() * STATE_VALUES) as f64;
         let kept = calls.iter().filter(|call| call.keeps_rows()).count() * STATE_VALUES / 2;
         let (saved_rows, values) = match is_partial {
-            true if plan.rows * ROWS_PER_STATE_MAX < self.read_rows => (0.0, states),
+            true if plan.rows * f64::from(ROWS_PER_STATE_MAX.get()) < self.read_rows => (0.0, states),
             true => (plan.rows, states),
             false => (input.rows, states + input.rows * input.columns.len().max(kept) as f64),
         };

@@ -8,8 +8,6 @@ use sql_eval::function::Comparison;
 use super::{KeyBounds, Scan};
 use crate::logical::{same_expr, strip, volatile};
 
-/// The copies of a table may always have so many rows, however few the shards read.
-const SENT_ROWS_FREE: f64 = 4096.0;
 /// A join in shards spares the gateway rows if it returns at most so many times what its hash tables have.
 pub const ANSWER_TO_TABLES: f64 = 4.0;
 
@@ -17,6 +15,8 @@ base::threshold! {
     /// A join in shards takes a table outside of shards along if the copies for all shards are estimated to have at most
     /// this many rows.
     SENT_ROWS_MAX: u32 = 256 << 10, Count "pushdown.colocated_sent_rows", drawn 64..=4096;
+    /// The copies of a table for a join in shards may have this many rows even if the shards read fewer.
+    SENT_ROWS_FREE: u32 = 4096, Count "pushdown.colocated_sent_free_rows", pinned 0..=65_536;
     /// Windows and groups by a distribution column run in the shards if the gateway is estimated to need this many rows
     /// or partial states for them.
     pub STAGE_ROWS_MIN: u32 = 1000, Count "pushdown.colocated_stage_rows", drawn 0..=2;
@@ -24,7 +24,7 @@ base::threshold! {
 
 /// Whether so many rows of a table should be sent to each shard of a join, which reads `read_rows` in all shards.
 pub fn is_sent_to_shards(table: &TableDescriptor, rows: f64, shards: u16, read_rows: f64) -> bool {
-    let rows_max = read_rows.max(SENT_ROWS_FREE).min(f64::from(SENT_ROWS_MAX.get()));
+    let rows_max = read_rows.max(f64::from(SENT_ROWS_FREE.get())).min(f64::from(SENT_ROWS_MAX.get()));
     table.sharding.is_none() && table.region_column().is_none() && rows * f64::from(shards) <= rows_max
 }
 

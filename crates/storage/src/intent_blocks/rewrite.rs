@@ -15,10 +15,15 @@ use crate::error::Result;
 use crate::keys::intent_block_key;
 use crate::planted::{self, Bug};
 
-/// What a batch leaves of a block is stored as a new one, at most so often. Resolutions and splits cut a block once or
-/// twice. Writers that resolve it key by key would store it again for each key.
-const CUTS_MAX: u8 = 3;
 const SPACES: [Space; 2] = [Space::Mvcc, Space::Local];
+
+base::threshold! {
+    /// What a batch leaves of a block of intents is stored as a new block at most so often, and then one by one.
+    ///
+    /// Resolutions and splits cut a block once or twice. Writers that resolve it key by key would store it again for
+    /// each key.
+    CUTS_MAX: u32 = 3, Count "storage.block_cuts", pinned 0..=16;
+}
 
 /// What a write does to the blocks.
 pub(super) struct Change {
@@ -197,7 +202,7 @@ impl<'a> Rewrite<'a> {
     fn keep_rest(&mut self, Cut { block, mut gone }: Cut) {
         base::sometimes!("a block of intents was cut or resolved");
         let whole: Vec<usize> = (0..block.count()).filter(|at| gone[*at] == [false; 2]).collect();
-        if whole.len() >= BLOCK_INTENTS_MIN.get() && block.cuts < CUTS_MAX {
+        if whole.len() >= BLOCK_INTENTS_MIN.get() && u32::from(block.cuts) < CUTS_MAX.get() {
             let mut rest = Block::new(
                 *self.next_number,
                 block.shared(),
