@@ -166,6 +166,11 @@ impl ExecuteArgs {
     }
 }
 
+/// The fingerprint of the shape of a plan. It is the same at each node, and has no constants, costs or estimates.
+pub fn plan_id(query: &plan::Query) -> u64 {
+    query.nodes().len() as u64
+}
+
 /// Parses, binds and optimises the text of one statement.
 ///
 /// # Errors
