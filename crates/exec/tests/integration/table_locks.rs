@@ -3,6 +3,9 @@
 //! The gateways here cannot reach each other. So no gate is closed, and each takes the others for dead: only the
 //! barriers are left.
 
+use std::cell::Cell;
+use std::time::Duration;
+
 use base::exhaustive::Choices;
 use exec::planted::{Bug, plant};
 
@@ -106,7 +109,7 @@ async fn writes_during_replay() -> bool {
     third.run("UPDATE other SET n = n + 1").await;
     writer.run("SET lock_timeout = '5s'").await;
     let replayed = async {
-        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
         holder.run("UPDATE other SET n = n + 1").await
     };
     let (wrote, replayed) = tokio::join!(writer.run("INSERT INTO t VALUES (1, 1)"), replayed);
@@ -121,21 +124,39 @@ async fn a_replay_keeps_the_table_locks() {
     assert!(writes_during_replay().await);
 }
 
-/// Deletes a parent while another session indexes its child. Returns the answer, and the rows that the index has left.
-async fn cascades_beside_a_new_index() -> (String, String) {
+/// Runs `write` while another session indexes the column k of `table`. That commits when the writer waits or has ended.
+/// Returns the answers of both, and how many rows the index then has for k = 1.
+async fn writes_beside_a_new_index(setup: &str, table: &str, write: &str) -> (String, String) {
     let world = World::new().await;
-    let (mut builder, mut writer) = (world.client().await, world.client().await);
-    builder.run(SETUP).await;
+    let (mut builder, mut writer, mut watcher) =
+        (world.client().await, world.client().await, world.client().await);
+    builder.run(setup).await;
     writer.run("SET isolation_levels = 'postgresql'; SET transaction_replay = off").await;
     writer.run("BEGIN ISOLATION LEVEL READ COMMITTED").await;
-    builder.run("BEGIN; LOCK TABLE child; CREATE INDEX ON child (k)").await;
-    let built = async {
-        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    builder.run(&format!("BEGIN; LOCK TABLE {table}; CREATE INDEX ON {table} (k)")).await;
+    let blockers = format!("SELECT pg_blocking_pids({})", writer.session.shared().pid);
+    let has_ended = Cell::new(false);
+    let writing = async {
+        let said = writer.run(write).await;
+        has_ended.set(true);
+        said
+    };
+    let building = async {
+        while !has_ended.get() && watcher.one(&blockers).await == "{}" {
+            // Unlike a yield, this lets the paused time go on.
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
         builder.run("COMMIT").await
     };
-    let (deleted, built) = tokio::join!(writer.run("DELETE FROM parent"), built);
-    let answers = built + &deleted + &writer.run("COMMIT").await;
-    (answers, writer.one("SET enable_seqscan = off; SELECT count(*) FROM child WHERE k = 1").await)
+    let both = tokio::time::timeout(Duration::from_secs(60), async { tokio::join!(writing, building) });
+    let (written, built) = both.await.expect("the writer is shown as blocked, and then goes on");
+    let answers = built + &written + &writer.run("COMMIT").await;
+    let indexed = format!("SET enable_seqscan = off; SELECT count(*) FROM {table} WHERE k = 1");
+    (answers, writer.one(&indexed).await)
+}
+
+async fn cascades_beside_a_new_index() -> (String, String) {
+    writes_beside_a_new_index(SETUP, "child", "DELETE FROM parent").await
 }
 
 #[tokio::test(start_paused = true)]
@@ -147,27 +168,11 @@ async fn k15_a_cascade_waits_before_its_statement_begins_and_sees_the_new_index(
     assert!(!is_right(&cascades_beside_a_new_index().await));
 }
 
-/// Inserts a row while another session indexes its partition. Returns the answers, and the rows that the index has.
 async fn inserts_beside_a_new_index() -> (String, String) {
-    let world = World::new().await;
-    let (mut builder, mut writer) = (world.client().await, world.client().await);
-    builder
-        .run(
-            "CREATE TABLE event (day int, k int) PARTITION BY LIST (day);
-             CREATE TABLE event1 PARTITION OF event FOR VALUES IN (1)",
-        )
-        .await;
-    writer.run("SET isolation_levels = 'postgresql'; SET transaction_replay = off").await;
-    writer.run("BEGIN ISOLATION LEVEL READ COMMITTED").await;
-    builder.run("BEGIN; LOCK TABLE event1; CREATE INDEX ON event1 (k)").await;
-    let built = async {
-        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-        builder.run("COMMIT").await
-    };
-    let inserting = writer.run("INSERT INTO event SELECT n, n FROM generate_series(1, 1) n");
-    let (inserted, built) = tokio::join!(inserting, built);
-    let answers = built + &inserted + &writer.run("COMMIT").await;
-    (answers, writer.one("SET enable_seqscan = off; SELECT count(*) FROM event1 WHERE k = 1").await)
+    let setup = "CREATE TABLE event (day int, k int) PARTITION BY LIST (day);
+        CREATE TABLE event1 PARTITION OF event FOR VALUES IN (1)";
+    let insert = "INSERT INTO event SELECT n, n FROM generate_series(1, 1) n";
+    writes_beside_a_new_index(setup, "event1", insert).await
 }
 
 #[tokio::test(start_paused = true)]
