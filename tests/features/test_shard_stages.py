@@ -202,6 +202,32 @@ def test_a_huge_tenant_is_left_to_the_gateway(session):
         assert shards_used(session, query) == {shards}
 
 
+def test_the_gateway_takes_all_shards_after_batches_without_an_answer(start):
+    query = f"SELECT count(*), sum(n) FROM (SELECT count(*) {BY_ID} n FROM t) s"
+
+    def answering_shards(futile_batches):
+        """Their number after own writes to more and more tenants. A batch has about ten of the shards."""
+        pins = f"*=default,pushdown.colocated_read_rows=256,pushdown.colocated_futile_batches={futile_batches}"
+        node = start(env={"HOLDFAST_TEST_THRESHOLDS": pins, "HOLDFAST_TEST_DISPOSABLE_NODE": "1"})
+        eventually(lambda: node.metrics()["holdfast_cluster_version"] >= 8)
+        node.sql("""CREATE TABLE t (tenant int, id int, PRIMARY KEY (tenant, id))
+                WITH (distribution_column = 'tenant', shard_count = 128);
+            INSERT INTO t SELECT g % 800, g / 800 FROM generate_series(0, 3199) g""")
+        node.sql("ANALYZE t")
+        counts = []
+        with psycopg.connect(node.url(), autocommit=True) as session:
+            eventually(lambda: shards_used(session, query) == {128})
+            for tenants in [300, 400, 500]:
+                with session.transaction(force_rollback=True):
+                    session.execute(f"INSERT INTO t SELECT g, 4 FROM generate_series(0, {tenants - 1}) g")
+                    assert session.execute(query).fetchall() == [(3200 + tenants, 8000 + 5 * tenants)]
+                    counts.append(max(shards_used(session, query), default=0))
+        return counts
+
+    giving_up, asking_all = answering_shards("default"), answering_shards(1024)
+    assert sum(giving_up) < sum(asking_all), (giving_up, asking_all)
+
+
 def test_nodes_of_the_last_release_get_only_joins(start):
     node = start(flags=["--hold-version", "7"])
     eventually(lambda: node.metrics()["holdfast_cluster_version"] >= 7)
