@@ -81,6 +81,7 @@ pub mod stored_catalog;
 pub mod subscriptions;
 pub mod table_key;
 pub mod table_locks;
+pub mod table_reports;
 pub mod table_usage;
 pub mod telemetry;
 pub mod temporary;

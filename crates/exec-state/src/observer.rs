@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base::{Key, Span};
 use catalog::access::{Privileges, Rights};
-use catalog::{DescriptorId, SessionCatalog, Snapshot, system};
+use catalog::{Descriptor, DescriptorId, SessionCatalog, Snapshot, system};
 use datum::Result;
 use proto::BoxFuture;
 
@@ -123,6 +123,29 @@ impl Observer {
     /// Whether it sees the text of a row of pg_stat_statements.
     pub fn sees_statement(&self, key: &StatementKey) -> bool {
         self.sees_cluster() || self.rights.user.role.id.0 == key.role
+    }
+
+    /// What it may see of a record of the history.
+    pub fn visible(&self, record: history::Record) -> Option<history::Record> {
+        let has_role = |role: u32| self.rights.user.has_role(DescriptorId(role));
+        crate::past_visibility::visible(record, self.sees_cluster(), &has_role)
+    }
+
+    /// The OID and the name of each database that has tables, and that it may connect to.
+    pub fn databases_with_tables(&self) -> Vec<(u32, &str)> {
+        let used: std::collections::BTreeSet<DescriptorId> = self
+            .catalog
+            .descriptors()
+            .filter_map(|(_, descriptor)| match descriptor {
+                Descriptor::Table(table) => Some(table.database),
+                _ => None,
+            })
+            .collect();
+        self.catalog
+            .databases()
+            .filter(|it| used.contains(&it.id) && self.rights.require(it.id, Privileges::CONNECT).is_ok())
+            .map(|it| (it.id.0, it.name.as_str()))
+            .collect()
     }
 
     /// The name of a role, unless it has been dropped.

@@ -51,6 +51,7 @@ pub use exec_operators::index_check;
 pub use exec_state::copy_progress::{CopyCounts, CopyProgress, CopyStatus};
 pub use exec_state::past_visibility;
 pub use exec_state::plan_pins;
+pub use exec_state::table_reports;
 pub use exec_state::{
     CancelHandle, ClientGone, Completion, Credentials, Field, Format, Gateways, Gathered, KeyNames,
     LoginCatalog, Node, NodeConfig, NodeParts, Observer, QUERY_BYTES_MAX, Rows, Services, Severity, Sink,

@@ -75,7 +75,7 @@ impl Measurements {
 }
 
 /// The keys of a table and of its secondary indexes. Its primary key has none of its own: it is the order of the rows.
-fn spans_of(table: &TableDescriptor) -> impl Iterator<Item = (DescriptorId, Span)> {
+pub(crate) fn spans_of(table: &TableDescriptor) -> impl Iterator<Item = (DescriptorId, Span)> {
     let is_stored = table.kind == RelationKind::Table && !table.is_partitioned();
     table.indexes.iter().enumerate().filter(move |_| is_stored).flat_map(move |(at, index)| {
         let id = if at == 0 { table.id } else { index.oid };

@@ -59,7 +59,7 @@ pub use effects::{EffectsMark, Undo};
 pub use fixed_role::FixedRole;
 pub use invocation::{Invocation, TransitionTable, TriggerData};
 pub use listed_statement::ListedStatement;
-pub(crate) use measurements::Measurement;
+pub(crate) use measurements::{Measurement, spans_of};
 pub use recorded_values::RecordedValues;
 pub use session_reads::SessionReads;
 pub(crate) use shared::SettingsFrame;
