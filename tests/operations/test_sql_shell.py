@@ -334,6 +334,25 @@ def test_a_person_keeps_the_connection_if_another_fails(node, terminal, tmp_path
     assert "hunter2" not in (tmp_path / ".holdfast_history").read_text()
 
 
+def test_ctrl_c_gives_up_only_the_attempt_to_connect(node, terminal, tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        silent.settimeout(30)
+        line = rf"\c - - 127.0.0.1 {silent.getsockname()[1]}"
+        shell = terminal("--url", node.url(), HOME=tmp_path)
+        shell.expect("=> ")
+        shell.enter("BEGIN;\r", "=*> ")
+        for _ in range(2):
+            shell.type(f"{line}\r")
+            with silent.accept()[0]:
+                assert "Previous connection kept" in shell.enter("\x03", "holdfast=*> ")
+        assert " 42\r\n" in shell.enter("SELECT 6 * 7;\r", "holdfast=*> ")
+
+        # A script must not go on in the wrong database.
+        with subprocess.Popen(command("--url", node.url(), "-e", line, "-e", "SELECT 1"), stdout=subprocess.PIPE) as script, silent.accept()[0]:
+            script.send_signal(signal.SIGINT)
+            assert (script.wait(30), script.stdout.read()) == (130, b"")
+
+
 def test_a_password_is_used_again_only_for_its_role_and_server(secure_node, terminal):
     url = f"postgres://ann:pencil@{secure_node.sql_addr}/holdfast"
     assert sql("--url", url, "-e", r"\c postgres", "-e", rf"\c - - - {secure_node.port}")[0] == 0

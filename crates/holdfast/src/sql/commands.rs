@@ -150,6 +150,10 @@ fn reconnect(session: &mut Session, arguments: &str, is_interactive: bool) -> Re
             let kept = if is_interactive { "\nPrevious connection kept" } else { "" };
             Err(Error::Refused(format!("{error:#}{kept}")))
         }
+        Err(Failure::Interrupted) if is_interactive => {
+            output::complain("Previous connection kept");
+            Err(Failure::Interrupted.into())
+        }
         Err(failure) => Err(failure.into()),
     }
 }

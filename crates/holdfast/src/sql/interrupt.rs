@@ -1,4 +1,5 @@
-//! [`Interrupt`]: Ctrl-C cancels the statement that runs. If none runs, or at the second time, it ends the process.
+//! [`Interrupt`]: Ctrl-C cancels the statement that runs, or gives up an attempt to connect. Otherwise, or at the second
+//! time, it ends the process.
 //!
 //! At the prompt, the line editor gets the key, and there is no signal.
 
@@ -6,6 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::Notify;
 use tokio_postgres::CancelToken;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -16,12 +18,15 @@ pub struct Interrupt {
     state: Arc<Mutex<State>>,
     /// How the statements of the present connection are cancelled.
     canceller: Arc<Mutex<(CancelToken, MakeRustlsConnect)>>,
+    /// Ends an attempt to connect.
+    give_up: Arc<Notify>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     Idle,
     Running,
+    Connecting,
     Cancelled,
 }
 
@@ -31,11 +36,18 @@ impl Interrupt {
         let state = Arc::new(Mutex::new(State::Idle));
         let (mut signals, shared) = (signal(SignalKind::interrupt())?, state.clone());
         let canceller = Arc::new(Mutex::new((token, tls)));
-        let present = canceller.clone();
+        let give_up = Arc::new(Notify::new());
+        let (present, attempt) = (canceller.clone(), give_up.clone());
         tokio::spawn(async move {
             while signals.recv().await.is_some() {
-                if std::mem::replace(&mut *shared.lock(), State::Cancelled) != State::Running {
-                    std::process::exit(INTERRUPTED.into());
+                let before = std::mem::replace(&mut *shared.lock(), State::Cancelled);
+                match before {
+                    State::Running => {}
+                    State::Connecting => {
+                        attempt.notify_waiters();
+                        continue;
+                    }
+                    State::Idle | State::Cancelled => std::process::exit(INTERRUPTED.into()),
                 }
                 // A task of its own, so that a second Ctrl-C works while the server does not answer.
                 let (token, tls) = present.lock().clone();
@@ -46,7 +58,19 @@ impl Interrupt {
                 });
             }
         });
-        Ok(Interrupt { state, canceller })
+        Ok(Interrupt { state, canceller, give_up })
+    }
+
+    /// Runs an attempt to connect. `None` if Ctrl-C was pressed, which sends nothing to the present connection.
+    pub async fn connecting<T>(&self, attempt: impl Future<Output = T>) -> Option<T> {
+        // It exists before the state changes, so that it misses no signal.
+        let given_up = self.give_up.notified();
+        *self.state.lock() = State::Connecting;
+        let outcome = tokio::select! {
+            outcome = attempt => Some(outcome),
+            () = given_up => None,
+        };
+        if self.end() { None } else { outcome }
     }
 
     /// The shell has a new connection.

@@ -117,9 +117,10 @@ impl Session {
 
     /// Replaces the connection. After a failure, the old one is as it was.
     pub fn reconnect(&mut self, target: Target) -> Result<(), Failure> {
-        let new = match self.runtime.block_on(connect(target)) {
-            Err(error) if error.is::<Interrupted>() => return Err(Failure::Interrupted),
-            connected => connected?,
+        let new = match self.runtime.block_on(self.interrupt.connecting(connect(target))) {
+            None => return Err(Failure::Interrupted),
+            Some(Err(error)) if error.is::<Interrupted>() => return Err(Failure::Interrupted),
+            Some(connected) => connected?,
         };
         self.interrupt.follow(new.client.cancel_token(), new.tls.clone());
         close(&self.runtime, std::mem::replace(&mut self.connection, new));
