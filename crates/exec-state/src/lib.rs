@@ -70,6 +70,7 @@ pub mod sample_source;
 pub mod seldom_used;
 pub mod sequence;
 mod services;
+mod session_metrics;
 pub mod session_samples;
 pub mod settings;
 mod signal;

@@ -28,6 +28,7 @@ use crate::replay_metrics::ReplayCounters;
 use crate::rmw_prediction::RmwPrediction;
 use crate::sequence::Sequences;
 use crate::services::Services;
+use crate::session_metrics::SessionMetrics;
 use crate::state::SessionShared;
 use crate::statement_stats::StatementStats;
 use crate::stored_catalog::StoredCatalog;
@@ -196,6 +197,7 @@ pub struct Counters {
     pub(crate) loads: crate::private_load::LoadCounters,
     pub statement_metrics: StatementMetrics,
     pub(crate) sessions: Gauge,
+    pub(crate) session_metrics: SessionMetrics,
     pub(crate) logins_accepted: Counter,
     pub(crate) logins_refused: Counter,
     pub statements: Counter,
@@ -228,6 +230,7 @@ impl Node {
             logins_accepted: logins("accepted"),
             logins_refused: logins("refused"),
             sessions: registry.gauge("sql_sessions", &[], "Open sessions."),
+            session_metrics: SessionMetrics::new(registry),
             statements: registry.counter("sql_statements_total", &[], "Statements begun."),
             plans: registry.counter("sql_plans_total", &[], "Statements bound and planned."),
             custom_plans: registry.counter(
@@ -460,6 +463,7 @@ impl Node {
         }
         if self.sessions.lock().remove(&session.pid).is_some() {
             self.counters.sessions.add(-1);
+            self.counters.session_metrics.end_session(session);
         }
         if session.temporary().is_some() {
             // The rows of its temporary tables have to be removed.

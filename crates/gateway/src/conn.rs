@@ -571,6 +571,7 @@ where
 
     /// Sends an error. Some errors end the session, and so the connection.
     fn error(&mut self, error: &Error) -> Result<(), Closing> {
+        self.gateway.node.count_shown_error(error);
         if matches!(error.code(), sqlstate::ADMIN_SHUTDOWN | sqlstate::TRANSACTION_TIMEOUT)
             && !error.fields().is_raised
         {

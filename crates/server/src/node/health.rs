@@ -46,6 +46,19 @@ pub fn withheld(metrics: &Registry) -> Gauge {
     metrics.gauge("memory_withheld_bytes", &[], help)
 }
 
+/// Updates the gauges of the sessions, and that of the CPUs which they share.
+pub fn session_gauges(node: &Arc<exec::Node>) -> impl Fn() + Send + use<> {
+    let help = "Cores that the process may use: the quota of its container, or else those of the machine.";
+    let cores = node.metrics.float_gauge("process_cpu_limit_cores", &[], help);
+    let node = Arc::downgrade(node);
+    move || {
+        if let Some(node) = node.upgrade() {
+            cores.set(node.env.cpu().reading().cores);
+            node.update_session_metrics();
+        }
+    }
+}
+
 /// Updates the gauges of a node that serves SQL.
 pub fn node_gauges(
     ranges: &RangeStatuses,

@@ -793,6 +793,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let gateway = Gateway::new(node.clone(), limits, self.env.secret_rng().child());
         let gateway = Arc::new(gateway.with_replication(publisher.clone()));
         self.health.add_gauges(health::node_gauges(&status, &self.engines, &gateway, &memory, &self.metrics));
+        self.health.add_gauges(health::session_gauges(&node));
         self.gateway.get_or_init(|| Arc::downgrade(&gateway));
         let pages = console::router(console::Parts {
             sql: node.clone(),
