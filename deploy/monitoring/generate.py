@@ -77,12 +77,16 @@ OVERVIEW = [
     P99_BY_CLASS,
     ERRORS,
     Panel("Nodes", "short", "Silent: members that another node cannot reach.", {"ready": "sum(holdfast_node_ready)", "silent": 'max(holdfast_nodes{state="silent"})'}),
-    Panel("CPU cores in use", "short", "User and system time per second.", {NODE: rate("process_cpu_seconds_total")}),
+    Panel("CPU cores in use", "short", "User and system time per second, and the cores of the smallest node.", {NODE: rate("process_cpu_seconds_total"), "limit": "min(holdfast_process_cpu_limit_cores)"}),
     Panel("Resident memory", "bytes", "Memory of each process, and the lowest limit of a container if there is one.", {NODE: "process_resident_memory_bytes", "limit": "min(holdfast_process_memory_limit_bytes > 0)"}),
     CONNECTIONS,
     QUERY_MEMORY,
     SYNC_P99,
     Panel("Clock offset", "s", "Distance from the clocks of the other nodes. A node stops itself at 0.4 times --max-offset.", {NODE: "abs(holdfast_clock_offset_seconds)"}),
+    Panel("Burn rate of the goals", "short", "Of the whole cluster, from the recording rules. Above 1, more statements fail or are slow than the goal allows.", {
+        "{{goal}}, 5 minutes": "holdfast:goal_burn_rate:5m",
+        "{{goal}}, 6 hours": "holdfast:goal_burn_rate:6h",
+    }),
 ]
 
 SQL = [
@@ -100,6 +104,17 @@ SQL = [
     Panel("Logins", "ops", "Many accepted logins mean that clients use no connection pool.", {"{{outcome}}": total("holdfast_sql_logins_total", "outcome")}),
     QUERY_MEMORY,
     Panel("Slow statements", "ops", "Statements that took at least log_min_duration_statement. The log has their plans.", {NODE: rate("holdfast_sql_slow_statements_total")}),
+    Panel("Errors by cause", "ops", "resources, unavailable and internal count against the goal of availability.", {"{{cause}}": total("holdfast_sql_errors_shown_total", "cause")}),
+    Panel("Busy sessions", "short", "The mean includes short waits between two scrapes.", {
+        "run a statement": "sum(holdfast_sql_sessions_active)",
+        "wait for a lock": "sum(holdfast_sql_sessions_waiting)",
+        "wait for a lock, mean": total("holdfast_sql_lock_wait_seconds_total"),
+    }),
+    Panel("Oldest work", "s", "Transactions and statements are without replication, dumps, COPY, schema changes and jobs.", {
+        "transaction": "max(holdfast_sql_oldest_transaction_seconds)",
+        "statement": "max(holdfast_sql_oldest_statement_seconds)",
+        "wait for a lock": "max(holdfast_sql_longest_lock_wait_seconds)",
+    }),
     Panel("Lag of change streams", "s", "The age of the position from which each consumer goes on.", {
         "slot {{slot}}": "max by (slot) (holdfast_replication_slot_lag_seconds)",
         "subscriptions": "max(holdfast_subscription_lag_seconds)",
@@ -156,12 +171,13 @@ STORAGE = [
 
 
 def filtered(query: str) -> str:
-    """Adds the dashboard's variables to each selector."""
+    """Adds the dashboard's variables to each selector. Recorded series are about a cluster, and have no instance."""
 
     def selector(found: re.Match[str]) -> str:
         own = f", {found[2]}" if found[2] else ""
         return f'{found[1]}{{{CLUSTER}, instance=~"$instance"{own}}}'
 
+    query = re.sub(r"\bholdfast:[\w:]+", rf"\g<0>{{{CLUSTER}}}", query)
     return re.sub(r"\b((?:holdfast|process)_\w+)(?:\{(.*?)\})?", selector, query)
 
 

@@ -198,6 +198,114 @@ spec:
           annotations:
             summary: "More than 1% of the statements on {{ $labels.instance }} fail with 40001 or 40P01."
             runbook_url: docs/operate/runbooks/conflicts.md
+    - name: holdfast-load
+      rules:
+        - record: holdfast:statement_seconds:rate5m
+          expr: sum by (namespace, job, class) (rate(holdfast_sql_statement_duration_seconds_sum{class=~"select|insert|update|delete"}[5m]))
+        - record: holdfast:statement_seconds:mean5m
+          expr: holdfast:statement_seconds:rate5m / (sum by (namespace, job, class) (rate(holdfast_sql_statement_duration_seconds_count{class=~"select|insert|update|delete"}[5m])) > 0)
+        # A plan that has turned bad can stay far below the goal of latency. The second part ignores a nearly idle cluster.
+        - alert: HoldfastStatementsSlower
+          expr: holdfast:statement_seconds:mean5m / quantile_over_time(0.5, holdfast:statement_seconds:mean5m[1d] offset 10m) > 3 and holdfast:statement_seconds:rate5m > 0.2
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "Statements of the class {{ $labels.class }} take {{ $value | humanize }} times as long as usual."
+            runbook_url: docs/operate/runbooks/slow-statements.md
+        # Histograms count a statement only when it ends.
+        - alert: HoldfastStatementRunsLong
+          expr: holdfast_sql_oldest_statement_seconds > 300
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: "A statement on {{ $labels.instance }} has run for {{ $value | humanizeDuration }}."
+            runbook_url: docs/operate/runbooks/slow-statements.md
+        - alert: HoldfastCpuHigh
+          expr: rate(process_cpu_seconds_total[5m]) / holdfast_process_cpu_limit_cores > 0.8
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its CPUs."
+            runbook_url: docs/operate/runbooks/high-cpu.md
+        - alert: HoldfastTransactionOpenLong
+          expr: holdfast_sql_oldest_transaction_seconds > 600
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: "A transaction on {{ $labels.instance }} has been open for {{ $value | humanizeDuration }}."
+            runbook_url: docs/operate/runbooks/long-transaction.md
+        - alert: HoldfastLockWaitLong
+          expr: holdfast_sql_longest_lock_wait_seconds > 60
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: "A session on {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for a lock."
+            runbook_url: docs/operate/runbooks/lock-waits.md
+        # A hot row: each wait is short, but together they are a large part of the time of all statements.
+        - alert: HoldfastLockWaitsHigh
+          expr: sum by (namespace, job) (rate(holdfast_sql_lock_wait_seconds_total[5m])) > 2 and sum by (namespace, job) (rate(holdfast_sql_lock_wait_seconds_total[5m])) > 0.25 * sum by (namespace, job) (rate(holdfast_sql_statement_seconds_sum[5m]))
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "On average {{ $value | humanize }} sessions wait for locks."
+            runbook_url: docs/operate/runbooks/lock-waits.md
+    # docs/operate/monitoring.md#goals says how to change the goals.
+    - name: holdfast-goals
+      rules:
+        # Availability: 99.9 % of the statements get no error that is the server's fault.
+        # A cluster counts as having at least one statement per second, so that a few misses on an idle one page nobody.
+        - record: holdfast:goal_allowed_misses:rate5m
+          expr: (1 - 0.999) * clamp_min(sum by (namespace, job) (rate(holdfast_sql_statements_total[5m])), 1)
+          labels:
+            goal: availability
+        - record: holdfast:goal_misses:rate5m
+          expr: sum by (namespace, job) (rate(holdfast_sql_errors_shown_total{cause=~"resources|unavailable|internal"}[5m]))
+          labels:
+            goal: availability
+        # Latency: 99 % of the queries, changes of rows and commits take at most 0.524288 s.
+        - record: holdfast:goal_allowed_misses:rate5m
+          expr: (1 - 0.99) * clamp_min(sum by (namespace, job) (rate(holdfast_sql_statement_duration_seconds_count{class=~"select|insert|update|delete|transaction"}[5m])), 1)
+          labels:
+            goal: latency
+        - record: holdfast:goal_misses:rate5m
+          expr: sum by (namespace, job) (rate(holdfast_sql_statement_duration_seconds_count{class=~"select|insert|update|delete|transaction"}[5m])) - sum by (namespace, job) (rate(holdfast_sql_statement_duration_seconds_bucket{class=~"select|insert|update|delete|transaction", le="0.524288"}[5m]))
+          labels:
+            goal: latency
+        # At a burn rate of 1, a goal is just met.
+        - record: holdfast:goal_burn_rate:5m
+          expr: holdfast:goal_misses:rate5m / holdfast:goal_allowed_misses:rate5m
+        - record: holdfast:goal_burn_rate:30m
+          expr: avg_over_time(holdfast:goal_misses:rate5m[30m]) / avg_over_time(holdfast:goal_allowed_misses:rate5m[30m])
+        - record: holdfast:goal_burn_rate:1h
+          expr: avg_over_time(holdfast:goal_misses:rate5m[1h]) / avg_over_time(holdfast:goal_allowed_misses:rate5m[1h])
+        - record: holdfast:goal_burn_rate:6h
+          expr: avg_over_time(holdfast:goal_misses:rate5m[6h]) / avg_over_time(holdfast:goal_allowed_misses:rate5m[6h])
+        - record: holdfast:goal_burn_rate:3d
+          expr: avg_over_time(holdfast:goal_misses:rate5m[3d]) / avg_over_time(holdfast:goal_allowed_misses:rate5m[3d])
+        # 2 % of the budget of 30 days in an hour, or 5 % in six hours. The short windows end the alert soon after its cause.
+        - alert: HoldfastErrorBudgetBurnsFast
+          expr: (holdfast:goal_burn_rate:1h > 14.4 and holdfast:goal_burn_rate:5m > 14.4) or (holdfast:goal_burn_rate:6h > 6 and holdfast:goal_burn_rate:30m > 6)
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: "{{ $value | humanize }} times as many statements miss the goal of {{ $labels.goal }} as it allows."
+            runbook_url: docs/operate/runbooks/error-budget.md
+        # 10 % in three days.
+        - alert: HoldfastErrorBudgetBurnsSlowly
+          expr: holdfast:goal_burn_rate:3d > 1 and holdfast:goal_burn_rate:6h > 1
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            summary: "The goal of {{ $labels.goal }} was missed over the last three days."
+            runbook_url: docs/operate/runbooks/error-budget.md
     # Each node reports the schedules of the whole cluster.
     - name: holdfast-backups
       rules:

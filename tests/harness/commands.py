@@ -28,6 +28,13 @@ def cache_dir(*parts: str) -> pathlib.Path:
     return folder
 
 
+def promtool(*arguments: object, stdin: str | None = None) -> tuple[int, str]:
+    """Runs the tool of Prometheus. Returns its exit status and all that it prints."""
+    program = shutil.which("promtool") or cache_dir() / "promtool"
+    done = subprocess.run([program, *map(str, arguments)], input=stdin, capture_output=True, text=True, timeout=300)
+    return done.returncode, done.stdout + done.stderr
+
+
 def holdfast(*arguments: object, binary: str | None = None, timeout: float | None = 120, **options: Any) -> tuple[int, str]:
     """Runs a command of the binary. Returns its exit status and all that it prints."""
     command = [binary or default_binary(), *map(str, arguments)]

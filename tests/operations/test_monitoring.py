@@ -5,17 +5,17 @@ import pathlib
 import re
 import runpy
 import shutil
-import subprocess
 import time
 
 import pytest
 import yaml
 
 import harness
-from harness import ROOT, cache_dir, eventually, psql
+from harness import ROOT, eventually, psql
 
 MONITORING = ROOT / "deploy" / "monitoring"
 RULES = [rule for group in yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"] for rule in group["rules"]]
+ALERTS = [rule for rule in RULES if "alert" in rule]
 DASHBOARDS = [json.loads(path.read_text()) for path in sorted((MONITORING / "dashboards").glob("*.json"))]
 TARGETS = [target for dashboard in DASHBOARDS for panel in dashboard["panels"] for target in panel["targets"]]
 # Prometheus adds these to each series.
@@ -44,19 +44,28 @@ def series(page):
     return found
 
 
+def with_recorded(known):
+    """Adds the series of the recording rules. Each has the labels that it sets or groups by, and those of the recorded series that it reads."""
+    for rule in RULES:
+        if "record" in rule:
+            read = [labels for name in re.findall(r"holdfast:[\w:]+", rule["expr"]) for labels in known[name]]
+            kept = dict.fromkeys(re.findall(r"\w+", " ".join(re.findall(r"\bby \((.*?)\)", rule["expr"]))), "")
+            known.setdefault(rule["record"], []).extend(labels | kept | rule.get("labels", {}) for labels in read or [{}])
+    return known
+
+
 def promtool(*arguments, stdin=None):
-    cache = cache_dir()
-    done = subprocess.run([shutil.which("promtool") or cache / "promtool", *arguments], input=stdin, capture_output=True, text=True, timeout=120)
-    assert done.returncode == 0, done.stdout + done.stderr
+    status, output = harness.promtool(*arguments, stdin=stdin)
+    assert status == 0, output
 
 
 def mistakes(query, template, known):
     """What a query, or the legend or summary that goes with it, names and no node has."""
     wrong, labels = [], set(TARGET_LABELS)
-    selector = r"\b(\w+)(?:\{(.*?)\})?"
-    bare = re.sub(r"\b(\w+ by|on) ?\(.*?\)|\[.*?\]|\b\w+ ?(?=\()|\b(and|or|up)\b(\{.*?\})?|\b[\d.]+\b", " ", query)
+    selector = r"\b([\w:]+)(?:\{(.*?)\})?"
+    bare = re.sub(r"\b(\w+ by|on) ?\(.*?\)|\[.*?\]|\b\w+ ?(?=\()|\b(and|or|up)\b(\{.*?\})?|\boffset \w+|(?<![\w.\"])[\d.]+\b", " ", query)
     for name, matchers in re.findall(selector, bare):
-        if name not in known or not name.startswith(("holdfast_", "process_")):
+        if name not in known or not name.startswith(("holdfast_", "holdfast:", "process_")):
             wrong.append(name)
             continue
         labels |= set(known[name][0])
@@ -72,10 +81,10 @@ def mistakes(query, template, known):
 
 @pytest.mark.long
 def test_queries_name_metrics_and_labels_that_exist(page):
-    known = series(page)
+    known = with_recorded(series(page))
     assert mistakes('sum by (a) (rate(holdfast_ranges{mode=~"floor|b"}[5m])) > 0.5 or sql_sessions + holdfast_c', "{{mode}}", known) == [
         "holdfast_ranges{mode=b}", "sql_sessions", "holdfast_c", "a", "mode"]
-    queries = [(rule["expr"], rule["annotations"]["summary"]) for rule in RULES]
+    queries = [(rule["expr"], rule["annotations"]["summary"] if "alert" in rule else "") for rule in RULES]
     queries += [(target["expr"], target["legendFormat"]) for target in TARGETS]
     variables = [variable for dashboard in DASHBOARDS for variable in dashboard["templating"]["list"] if variable["type"] == "query"]
     queries += [(re.fullmatch(r"label_values\((.*), \w+\)", variable["query"])[1], "") for variable in variables]
@@ -115,13 +124,14 @@ def test_the_manual_lists_exactly_the_metrics_that_exist(page):
 @pytest.mark.long
 def test_each_alert_has_a_runbook(page):
     index, known = (ROOT / "docs/operate/runbooks/README.md").read_text(), series(page)
-    for rule in RULES:
+    views = set(re.findall(r"`(holdfast_\w+)`", (ROOT / "docs/reference/system-views.md").read_text()))
+    for rule in ALERTS:
         path = ROOT / rule["annotations"]["runbook_url"]
         text = path.read_text()
         assert re.findall("^## (.*)", text, re.M) == ["Symptom", "Cause", "Check", "Remedy"], path
         assert f"`{rule['alert']}`" in text and re.search(rf"\({path.name}\).*`{rule['alert']}`", index), rule["alert"]
         # A name before a parenthesis is that of an SQL function.
-        assert set(re.findall(r"holdfast_\w+\b(?!\()", text)) <= set(known), path
+        assert set(re.findall(r"holdfast_\w+\b(?!\()", text)) <= set(known) | views, path
 
 
 @pytest.mark.long
@@ -132,6 +142,8 @@ def test_generated_files_are_current():
 
 
 SYNCS = "holdfast_raft_log_sync_duration_seconds_bucket"
+DURATIONS, ERRORS = "holdfast_sql_statement_duration_seconds", "holdfast_sql_errors_shown_total"
+SELECTS, FAST_SELECTS = DURATIONS + '_count{class="select"}', DURATIONS + '_bucket{class="select", le="0.524288"}'
 # For each alert: a series, values that must not fire it, values that must, and other series. One value a minute, for 30 minutes.
 CASES = [
     ("NodeDown", "up", "1x28 0 0", "1x20 0x9", {}),
@@ -159,6 +171,17 @@ CASES = [
     ("FileDescriptorsHigh", "process_open_fds", "80x30", "95x30", {"process_max_fds": "100x30"}),
     ("CommitsUnknown", "holdfast_txn_unknown_total", "3x25 0x4", "0x25 1x4", {}),
     ("ConflictsHigh", "holdfast_sql_statements_total", "0+60000x30", "0+6000x30", {"holdfast_sql_conflicts_shown_total": "0+120x30"}),
+    # 100 queries per second of 1 ms, which become twice or ten times as slow. Then one per second, which is too few to matter.
+    ("StatementsSlower", DURATIONS + '_sum{class="select"}', "0+6x15 102+12x14", "0+6x15 150+60x14", {SELECTS: "0+6000x30"}),
+    ("StatementsSlower", DURATIONS + '_sum{class="select"}', "0+0.06x15 1.5+0.6x14", "0+0.06x15 60+60x14", {SELECTS: "0+60x30"}),
+    ("StatementsSlower", DURATIONS + '_sum{class="select"}', "0+600x30", "0+6x15 690+600x14", {SELECTS: "0+6000x30"}),
+    ("StatementRunsLong", "holdfast_sql_oldest_statement_seconds", "0x25 60+60x4", "0x20 60+60x9", {}),
+    ("CpuHigh", "process_cpu_seconds_total", "0+90x30", "0+115x30", {"holdfast_process_cpu_limit_cores": "2x30"}),
+    ("CpuHigh", "process_cpu_seconds_total", "0x22 30+30x7", "0+30x30", {"holdfast_process_cpu_limit_cores": "0.5x30"}),
+    ("TransactionOpenLong", "holdfast_sql_oldest_transaction_seconds", "0x20 60+60x9", "0+60x30", {}),
+    ("LockWaitLong", "holdfast_sql_longest_lock_wait_seconds", "20x30", "0x26 60+60x3", {}),
+    ("LockWaitsHigh", "holdfast_sql_lock_wait_seconds_total", "0x24 3600x5", "0+420x30", {"holdfast_sql_statement_seconds_sum": "0+480x30"}),
+    ("LockWaitsHigh", "holdfast_sql_statement_seconds_sum", "0+6000x30", "0+480x30", {"holdfast_sql_lock_wait_seconds_total": "0+420x30"}),
     ("BackupOverdue", "holdfast_backup_overdue_seconds", "0x20 60+60x9", "0x19 60+60x10", {"holdfast_backup_age_seconds": f"{DAY}x30"}),
     ("BackupChainDamaged", "holdfast_backup_damaged_chains", "1x20 0x9", "0x29 1", {}),
     ("RowTtlOverdue", "holdfast_row_ttl_overdue_seconds", "0+60x30", "3000+60x30", {"holdfast_row_ttl_oldest_expired_age_seconds": f"{DAY}x30"}),
@@ -172,16 +195,54 @@ CASES = [
     ("LoginsRefused", 'holdfast_sql_logins_total{outcome="refused"}', "0+5x30", "0+20x30", {}),
     ("AuditFileFails", "holdfast_audit_file_failures_total", "0x30", "0x25 1x4", {}),
 ]
+FAST, SLOWLY = "HoldfastErrorBudgetBurnsFast", "HoldfastErrorBudgetBurnsSlowly"
+# Eight hours of 6,000 statements a minute, unless the case says otherwise, and the alerts with their goals that fire at the end.
+LOAD = {"holdfast_sql_statements_total": "0+6000x480", SELECTS: "0+6000x480", FAST_SELECTS: "0+6000x480"}
+GOAL_CASES = [
+    ({}, []),
+    ({name: "0x480" for name in LOAD}, []),
+    ({f'{ERRORS}{{cause="{cause}"}}': "0+2000x480" for cause in ("client", "conflict", "canceled")}, []),
+    ({ERRORS + '{cause="internal"}': "0+5x480"}, []),
+    ({ERRORS + '{cause="internal"}': "0+12x480"}, [(SLOWLY, "availability")]),
+    # Only the windows of six hours and 30 minutes see this one, and only those of an hour and five minutes the next.
+    ({ERRORS + '{cause="resources"}': "0+50x480"}, [(FAST, "availability"), (SLOWLY, "availability")]),
+    ({ERRORS + '{cause="unavailable"}': "0x470 1000+1000x9"}, [(FAST, "availability")]),
+    # An outage that ended 40 minutes ago.
+    ({ERRORS + '{cause="unavailable"}': "0x430 3000+3000x9 30000x39"}, []),
+    # All ten statements of a nearly idle cluster fail, or are slow.
+    ({**{name: "0x470 1+1x9" for name in LOAD}, FAST_SELECTS: "0x480", ERRORS + '{cause="internal"}': "0x470 1+1x9"}, []),
+    ({FAST_SELECTS: "0+5970x480"}, []),
+    ({FAST_SELECTS: "0+5880x480"}, [(SLOWLY, "latency")]),
+    ({FAST_SELECTS: "0+6000x460 2760000x19"}, [(FAST, "latency")]),
+    # Schema changes and COPY may take long.
+    ({f'{DURATIONS}_count{{class="{kind}"}}': "0+6000x480" for kind in ("ddl", "copy", "other")}, []),
+]
+
+
+def scraped(name):
+    metric, _, labels = name.rstrip("}").partition("{")
+    return f'{metric}{{job="holdfast", instance="a", {labels}}}'
+
+
+def run_rule_tests(tests, directory):
+    (directory / "test.yml").write_text(yaml.safe_dump({"rule_files": [str(MONITORING / "alerts.yml")], "tests": tests}))
+    promtool("test", "rules", directory / "test.yml")
+
+
+@pytest.mark.long
+def test_error_budgets_burn_when_they_should(tmp_path):
+    run_rule_tests([{
+        "interval": "1m",
+        "input_series": [{"series": scraped(name), "values": values} for name, values in {**LOAD, **own}.items()],
+        "promql_expr_test": [{
+            "expr": 'count by (alertname, goal) (ALERTS{alertstate="firing"})', "eval_time": "8h",
+            "exp_samples": [{"labels": f'{{alertname="{alert}", goal="{goal}"}}', "value": 1} for alert, goal in firing]}],
+    } for own, firing in GOAL_CASES], tmp_path)
 
 
 @pytest.mark.long
 def test_each_alert_fires_when_it_should(tmp_path):
-    assert {f"Holdfast{case[0]}" for case in CASES} == {rule["alert"] for rule in RULES}
-
-    def scraped(name):
-        metric, _, labels = name.rstrip("}").partition("{")
-        return f'{metric}{{job="holdfast", instance="a", {labels}}}'
-
+    assert {f"Holdfast{case[0]}" for case in CASES} | {FAST, SLOWLY} == {rule["alert"] for rule in ALERTS}
     tests = [{
         "interval": "1m",
         "input_series": [{"series": scraped(each), "values": values} for each, values in {**others, name: own}.items()],
@@ -189,8 +250,7 @@ def test_each_alert_fires_when_it_should(tmp_path):
             "expr": f'count(ALERTS{{alertname="Holdfast{alert}", alertstate="firing"}}) or vector(0)',
             "eval_time": "30m", "exp_samples": [{"labels": "{}", "value": fires}]}],
     } for alert, name, good, bad, others in CASES for fires, own in enumerate([good, bad])]
-    (tmp_path / "test.yml").write_text(yaml.safe_dump({"rule_files": [str(MONITORING / "alerts.yml")], "tests": tests}))
-    promtool("test", "rules", tmp_path / "test.yml")
+    run_rule_tests(tests, tmp_path)
 
 
 @pytest.mark.long
