@@ -74,6 +74,9 @@ pub trait Gateways: Announcer {
     /// The index builds of all other nodes.
     fn index_builds(&self) -> BoxFuture<'_, Gathered<Vec<IndexBuild>>>;
 
+    /// The history of each other node.
+    fn history(&self, query: history::Query) -> BoxFuture<'_, Gathered<Vec<(NodeId, history::Excerpt)>>>;
+
     /// The COPY statements of all other nodes.
     fn copies(&self) -> BoxFuture<'_, Gathered<Vec<CopyStatus>>>;
 }

@@ -1,9 +1,9 @@
-//! The [history](history) of a node, and that of the whole cluster.
+//! The [`History`] of a node, and that of the whole cluster.
 
 use std::sync::Arc;
 
 use base::NodeId;
-use history::{Client, Event, History, Query, Record};
+use history::{Client, Event, Excerpt, History, Query, Record};
 use proto::BoxFuture;
 
 use crate::gateways::Gathered;
@@ -34,12 +34,69 @@ impl Node {
         }
     }
 
-    /// The records of all nodes that answer, by time, whoever may see them. It needs no quorum.
+    /// The records of all nodes that answer, by time, whoever may see them. It needs no quorum. A node that has given
+    /// only a part of its records counts as missing too.
     pub fn history(&self, query: Query) -> BoxFuture<'_, Gathered<Vec<(NodeId, Record)>>> {
         Box::pin(async move {
-            let own = self.past.get().map(|history| history.read(&query)).unwrap_or_default();
-            let found = own.into_iter().map(|record| (self.coordinator.node(), record)).collect();
-            Gathered { found, missing: Vec::new() }
+            let asking = async {
+                match self.gateways.get() {
+                    Some(gateways) => gateways.history(query.clone()).await,
+                    None => Gathered::default(),
+                }
+            };
+            let (mut all, own) = futures::future::join(asking, self.history_here(query.clone())).await;
+            all.found.push((self.coordinator.node(), own));
+            merge(all, query.limit)
         })
+    }
+
+    /// The records of this node.
+    pub fn history_here(&self, query: Query) -> BoxFuture<'_, Excerpt> {
+        Box::pin(async move {
+            match self.past.get() {
+                Some(history) => history.read(query).await,
+                None => Excerpt::default(),
+            }
+        })
+    }
+
+    /// Writes the last records of this run. See [`History::close`].
+    pub fn close_history(&self, is_clean: bool) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(history) = self.past.get() {
+                history.close(is_clean).await;
+            }
+        })
+    }
+}
+
+/// The newest `limit` records of all answers.
+fn merge(answers: Gathered<Vec<(NodeId, Excerpt)>>, limit: usize) -> Gathered<Vec<(NodeId, Record)>> {
+    let (mut found, mut missing) = (Vec::<(NodeId, Record)>::new(), answers.missing);
+    for (node, excerpt) in answers.found {
+        missing.extend(excerpt.is_partial.then_some(node));
+        found.extend(excerpt.records.into_iter().map(|record| (node, record)));
+    }
+    missing.sort();
+    found.sort_by_key(|(node, record)| (record.at(), *node));
+    let surplus = found.len().saturating_sub(limit);
+    found.drain(..surplus);
+    Gathered { found, missing }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newest_records_of_all_nodes_are_kept_and_a_partial_answer_is_named() {
+        let event = |at: i64| Record::Event(Event { at, ..Event::default() });
+        let found = vec![
+            (NodeId(2), Excerpt { records: vec![event(1), event(4)], is_partial: false }),
+            (NodeId(1), Excerpt { records: vec![event(2), event(4)], is_partial: true }),
+        ];
+        let merged = merge(Gathered { found, missing: vec![NodeId(3)] }, 3);
+        assert_eq!(merged.found, [(NodeId(1), event(2)), (NodeId(1), event(4)), (NodeId(2), event(4))]);
+        assert_eq!(merged.missing, [NodeId(1), NodeId(3)]);
     }
 }

@@ -10,6 +10,11 @@ use sql::statement::CopyOptions;
 
 use crate::copy::reader::Reader;
 
+/// Gives the node a history in memory. Nothing samples it, or ends its intervals.
+pub fn keep_history(node: &Node) {
+    node.set_history(Arc::new(history::History::in_memory(node.env.clone(), &node.metrics)));
+}
+
 /// Deletes dropped rows that are due, once.
 pub fn collect_garbage(node: &Arc<Node>) -> BoxFuture<'_, Result<()>> {
     Box::pin(async move {

@@ -45,7 +45,11 @@ impl Buffers {
         let help = "Records of the history that were dropped before they reached the disk.";
         Buffers {
             queues: Default::default(),
-            bytes: metrics.gauge("history_buffer_bytes", &[], "Records of the history that wait for the disk."),
+            bytes: metrics.gauge(
+                "history_buffer_bytes",
+                &[],
+                "Records of the history that wait for the disk.",
+            ),
             dropped: metrics.counter("history_dropped_records_total", &[], help),
         }
     }

@@ -64,7 +64,10 @@ impl Folder {
             last_stop: LastStop::Unknown,
             is_failing: false,
             bytes: metrics.gauge("history_disk_bytes", &[], "The size of the files of the history."),
-            skipped: counter("history_skipped_blocks_total", "Damaged blocks that reads of the history have met."),
+            skipped: counter(
+                "history_skipped_blocks_total",
+                "Damaged blocks that reads of the history have met.",
+            ),
             write_errors: counter("history_write_errors_total", "Failed attempts to write the history."),
         }
     }
@@ -170,7 +173,12 @@ fn list(folder: &Path) -> io::Result<Vec<(String, u64)>> {
     Ok(files)
 }
 
-fn flush_ring(ring: &mut Ring, buffers: &Buffers, config: &Config, has_room: &dyn Fn() -> bool) -> io::Result<()> {
+fn flush_ring(
+    ring: &mut Ring,
+    buffers: &Buffers,
+    config: &Config,
+    has_room: &dyn Fn() -> bool,
+) -> io::Result<()> {
     // An earlier run may have had a higher limit.
     ring.make_room(0)?;
     if !ring.change_key(&config.keys, has_room)? {

@@ -6,7 +6,7 @@
 //!   DIR/DAMAGED    a file of the data engine is damaged
 //!   DIR/LOCALITY   the last locality that Kubernetes gave
 //!   DIR/RELEASED   the node of a pod has left the cluster: the next start begins with an empty directory
-//!   DIR/engine     the engine's files
+//!   DIR/engine     the engine's files, and the history
 //!   DIR/tmp        emptied at each start. A first start refuses files in it
 //! ```
 //!
@@ -157,6 +157,22 @@ impl DataDir {
     /// The directory of the engine's files.
     pub fn engine(&self) -> PathBuf {
         self.path.join("engine")
+    }
+
+    /// The folder of the history. It is in that of the engine, because older binaries delete it with the engine there.
+    /// Beside it they would take it for the files of another program, once `IDENTITY` is gone.
+    pub fn history(&self) -> PathBuf {
+        self.engine().join("history")
+    }
+
+    /// Deletes the history. A failure is only logged.
+    pub fn delete_history(&self) {
+        match std::fs::remove_dir_all(self.history()) {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                tracing::warn!(%error, "cannot delete the history")
+            }
+            _ => {}
+        }
     }
 
     /// Empties and returns the directory for temporary files.

@@ -279,6 +279,10 @@ pub struct StartOptions {
     /// Each range and each table with indexes is checked in the background once in this time; 0s means never [default: 24h].
     #[arg(long, env = "HOLDFAST_CHECK_INTERVAL", value_name = "DURATION")]
     pub check_interval: Option<String>,
+    /// Disk space for the history of metrics, statements, sessions and events; 0 turns it off and deletes it [default: 64MB].
+    #[arg(long, env = "HOLDFAST_HISTORY_BYTES", value_name = "BYTES", value_parser = byte_size::flag::<u64>)]
+    #[serde(deserialize_with = "size")]
+    pub history_bytes: Option<u64>,
     /// Write logs as JSON, one object per line.
     #[arg(long, env = "HOLDFAST_LOG_JSON")]
     pub log_json: bool,
@@ -378,6 +382,7 @@ impl StartOptions {
             rebalance_rate: self.rebalance_rate.or(file.rebalance_rate),
             hold_version: self.hold_version.or(file.hold_version),
             check_interval: self.check_interval.or(file.check_interval),
+            history_bytes: self.history_bytes.or(file.history_bytes),
             log_json: self.log_json || file.log_json,
             log_min_duration_statement: self.log_min_duration_statement.or(file.log_min_duration_statement),
             otlp_endpoint: self.otlp_endpoint.or(file.otlp_endpoint),

@@ -98,6 +98,7 @@ struct NodeSettings {
     range_limits: Limits,
     rebalance_rate: u64,
     check_interval: Duration,
+    history_bytes: u64,
 }
 
 impl NodeSettings {
@@ -131,6 +132,10 @@ impl NodeSettings {
         let range_max_bytes = options.range_max_bytes.unwrap_or(Limits::default().bytes);
         if range_max_bytes < RANGE_BYTES_MIN {
             return Err(wrong("--range-max-bytes must be at least 1048576"));
+        }
+        let history_bytes = options.history_bytes.unwrap_or(64 << 20);
+        if (1..1 << 20).contains(&history_bytes) {
+            return Err(wrong("--history-bytes must be 0 or at least 1MB"));
         }
         let connections_max = options.max_connections.unwrap_or(10_000);
         if options.superuser_reserved_connections.is_some_and(|reserved| reserved >= connections_max) {
@@ -203,6 +208,7 @@ impl NodeSettings {
             },
             rebalance_rate: options.rebalance_rate.unwrap_or(32 << 20),
             check_interval,
+            history_bytes,
         })
     }
 }
@@ -276,6 +282,9 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     listening.set_identity(known);
     listening.set_admin_api(admin_api::serve);
     dir.empty_temporary()?;
+    if settings.history_bytes == 0 {
+        dir.delete_history();
+    }
     let dir = Arc::new(Mutex::new(dir));
     let identify = {
         let dir = dir.clone();
@@ -445,6 +454,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         backup_limits: server::BackupLimits::default(),
         temp_dir: dir.temporary(),
         encrypts_temp_files: settings.encryption.keys.is_some(),
+        history: history_config(settings, dir),
         gc_ttl: settings.gc_ttl,
         gc_interval: (settings.gc_ttl / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600)),
         // Enough to commit a bulk load of a hundred gigabytes.
@@ -456,6 +466,12 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         drain_wait: settings.drain_wait,
         drain_timeout: settings.drain_timeout,
     })
+}
+
+fn history_config(settings: &NodeSettings, dir: &DataDir) -> Option<server::HistoryConfig> {
+    let keys = settings.encryption.keys.iter().flat_map(|keys| std::iter::once(&keys.key).chain(&keys.old));
+    let (bytes_max, keys) = (settings.history_bytes, keys.cloned().collect());
+    (bytes_max > 0).then_some(server::HistoryConfig { folder: dir.history(), bytes_max, keys })
 }
 
 /// Tells the operator of a pod that waits for other nodes about the most likely cause. Never returns.

@@ -87,6 +87,8 @@ pub struct Config {
     pub temp_dir: PathBuf,
     /// Whether the files in it are encrypted.
     pub encrypts_temp_files: bool,
+    /// Where the node keeps its history. Without it, nothing is recorded.
+    pub history: Option<history::Config>,
     /// How long old versions are kept.
     pub gc_ttl: Duration,
     /// Interval between two garbage collections.

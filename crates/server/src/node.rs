@@ -252,6 +252,7 @@ impl Node {
             })
         };
         wait_for_quorum().await;
+        self.sql.record_event("node stopping", "the drain has begun".to_owned(), None);
         self.health.set_draining();
         self.overview.set_draining();
         if !self.config.drain_wait.is_zero() {
@@ -294,14 +295,15 @@ impl Node {
         self.network.shutdown().await;
         self.running.calls.close();
         let (clock, engines) = (self.clock, self.engines);
-        self.env
-            .run_blocking(move || {
-                engines.data.sync()?;
-                clock.stop().map_err(|e| StartError::Clock(e.to_string()))?;
-                engines.log.sync()?;
-                Ok(())
-            })
-            .await
+        let syncing = self.env.run_blocking(move || -> Result<(), StartError> {
+            engines.data.sync()?;
+            clock.stop().map_err(|e| StartError::Clock(e.to_string()))?;
+            engines.log.sync()?;
+            Ok(())
+        });
+        let synced = syncing.await;
+        self.sql.close_history(synced.is_ok()).await;
+        synced
     }
 }
 

@@ -543,6 +543,7 @@ pub fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &We
         memory_bytes: 1 << 30,
         temp_dir: temp_dir.to_owned(),
         encrypts_temp_files: false,
+        history: None,
         gc_ttl: Duration::from_secs(gc_ttl),
         gc_interval: Duration::from_secs(gc_interval),
         commit_deadline_max: Duration::from_secs(commit_deadline_max),

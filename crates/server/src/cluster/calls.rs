@@ -41,7 +41,7 @@ pub(crate) const V4: Version = Version::INITIAL;
 pub(crate) const V5: Version = Version::PLACEMENT;
 pub(crate) const V6: Version = Version::RELEASE_0_3;
 pub(crate) const V7: Version = Version::RELEASE_0_4;
-const V8: Version = Version::RELEASE_0_5;
+pub(crate) const V8: Version = Version::RELEASE_0_5;
 
 /// What a replica answers to a request.
 pub(crate) type RangeAnswer = Result<Response, KvError>;

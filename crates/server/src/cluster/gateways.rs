@@ -29,6 +29,8 @@ use super::txn_status::LOCKS_OUTLIVE;
 /// The change of a sequence is sent again if it is not acknowledged within this time.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(200);
+/// Longer than a node waits for its disk, so that the records in its memory still arrive.
+const HISTORY_WITHIN: Duration = Duration::from_secs(4);
 /// When a node has not answered for this long, it is not told of that change any more.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 
@@ -179,6 +181,11 @@ impl exec::Gateways for OtherGateways {
             let all = self.0.peers.ask_all(&Measurement::index_builds()).await;
             all.map(|all| all.into_iter().flat_map(|(_, builds)| builds).collect())
         })
+    }
+
+    fn history(&self, query: history::Query) -> BoxFuture<'_, Gathered<Vec<(NodeId, history::Excerpt)>>> {
+        let call = Measurement::history(query);
+        Box::pin(async move { self.0.peers.ask_all_within(&call, HISTORY_WITHIN).await })
     }
 
     fn copies(&self) -> BoxFuture<'_, Gathered<Vec<CopyStatus>>> {

@@ -9,7 +9,7 @@ use exec::{CopyStatus, IndexBuild};
 
 use super::ask::calls;
 use super::call_service::Handlers;
-use super::calls::{Call, V6, V7};
+use super::calls::{Call, V6, V7, V8};
 use super::sizes;
 
 calls! {
@@ -45,4 +45,6 @@ calls! {
     RunningIds running_ids(read_ts: Timestamp) -> IdReport, V7 => node.sql()?.running_ids_here(read_ts);
     /// What has become of the transaction with this id.
     IdStatus id_status(id: u64) -> Option<IdStatus>, V7 => node.sql()?.id_status_here(id);
+    /// Records of its history.
+    History history(query: history::Query) -> history::Excerpt, V8 => node.sql()?.history_here(query).await;
 }

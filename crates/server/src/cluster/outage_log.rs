@@ -1,6 +1,7 @@
-//! Logs when another node or a quorum is lost, and when it is back. Each is logged once, however long it lasts.
+//! Logs and records when another node or a quorum is lost, and when it is back: once, however long it lasts.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use base::{NodeId, RangeId};
@@ -16,7 +17,13 @@ const LOST_AFTER: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// Runs until `stop`.
-pub async fn run(peers: Peers, store: Store, overview: Overview, stop: CancellationToken) {
+pub async fn run(
+    peers: Peers,
+    store: Store,
+    overview: Overview,
+    sql: Arc<exec::Node>,
+    stop: CancellationToken,
+) {
     let logging = async {
         let network = peers.network();
         let (mut links, mut nodes) = (network.watch_links(), network.watch_nodes());
@@ -28,8 +35,18 @@ pub async fn run(peers: Peers, store: Store, overview: Overview, stop: Cancellat
                 let (node, addr) = (entry.node, entry.addr);
                 if now.contains(&node) && !lost.contains(&node) && !network.has_withdrawn(node) {
                     tracing::warn!(%node, addr, "lost a peer: the node cannot be reached");
+                    sql.record_event(
+                        "node lost",
+                        format!("node {} at {addr} cannot be reached", node.0),
+                        None,
+                    );
                 } else if lost.contains(&node) && !now.contains(&node) && network.is_live(node) {
                     tracing::info!(%node, addr, "the peer is back: the node can be reached again");
+                    sql.record_event(
+                        "node back",
+                        format!("node {} at {addr} can be reached again", node.0),
+                        None,
+                    );
                 }
             }
             // There may be thousands of ranges, so they are visited only if the answer may have changed.
@@ -45,6 +62,14 @@ pub async fn run(peers: Peers, store: Store, overview: Overview, stop: Cancellat
                     ),
                     (false, None) => tracing::info!("the quorum is back for all ranges of this node"),
                     _ => {}
+                }
+                if has_quorum != ranges.is_empty() {
+                    let kind = if has_quorum { "quorum lost" } else { "quorum back" };
+                    sql.record_event(
+                        kind,
+                        format!("ranges of this node without a quorum: {}", ranges.len()),
+                        None,
+                    );
                 }
                 has_quorum = ranges.is_empty();
             }

@@ -19,6 +19,7 @@ use serde::de::DeserializeOwned;
 use super::ask::Ask;
 use super::call_counts::CallCounts;
 use super::calls::{Call, Relayed};
+use super::measurement::Measurement;
 
 /// Timeout of calls that only look something up.
 const LOOK_UP_WITHIN: Duration = Duration::from_millis(500);
@@ -145,9 +146,18 @@ impl Peers {
 
     /// Calls all other nodes at once, and says which ones have not answered.
     pub async fn ask_all<T: DeserializeOwned>(&self, call: &Ask<T>) -> Gathered<Vec<(NodeId, T)>> {
+        self.ask_all_within(call, ASK_ALL_WITHIN).await
+    }
+
+    /// [`Peers::ask_all`] with another timeout.
+    pub async fn ask_all_within<T: DeserializeOwned>(
+        &self,
+        call: &Ask<T>,
+        within: Duration,
+    ) -> Gathered<Vec<(NodeId, T)>> {
         let nodes = self.members().into_iter().filter(|node| *node != self.me().node);
         let asking = nodes.map(|node| async move {
-            (node, tokio::time::timeout(ASK_ALL_WITHIN, self.call_around(node, call)).await)
+            (node, tokio::time::timeout(within, self.call_around(node, call)).await)
         });
         let mut all = Gathered { found: Vec::new(), missing: Vec::new() };
         for (node, answer) in futures::future::join_all(asking).await {
@@ -177,11 +187,13 @@ impl ClusterView for Peers {
     }
 }
 
-/// Whether a small call may be answered with megabytes that no statement waits for.
+/// Whether a small call may be answered with megabytes that must not delay transactions.
 fn has_bulk_answer(call: &Call) -> bool {
     matches!(
         call,
-        Call::Range { request: Request::Export(_) | Request::ExportShards(..), .. } | Call::Folder(..)
+        Call::Range { request: Request::Export(_) | Request::ExportShards(..), .. }
+            | Call::Folder(..)
+            | Call::Measure(Measurement::History(_))
     )
 }
 

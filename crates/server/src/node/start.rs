@@ -64,6 +64,7 @@ use crate::placement::reporter::Reporter;
 use crate::placement::zones::Zones;
 use crate::placement::{frozen, splitter};
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
+use crate::recorder::Recorder;
 use crate::recovery::{self, Recovery};
 use crate::repair::{self, Repair};
 use crate::sickness::{self, Watchdog};
@@ -203,6 +204,7 @@ impl Listening {
                 reload: Arc::default(),
                 stopping: Arc::default(),
                 writes: PendingWrites::default(),
+                is_disk_full: Arc::default(),
                 gateway: Arc::default(),
             };
             start.join_service.set_log_filter(start.config.telemetry.log_filter.clone());
@@ -249,6 +251,7 @@ struct Start {
     /// Whether this node stops, or is about to.
     stopping: Arc<AtomicBool>,
     writes: PendingWrites,
+    is_disk_full: Arc<AtomicBool>,
     /// For the watchdog, which starts earlier.
     gateway: Arc<OnceLock<Weak<Gateway>>>,
 }
@@ -654,6 +657,11 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             },
             version: peers.network().version().clone(),
         });
+        if let Some(history) = self.config.history.clone() {
+            let (engines, network) = (self.engines.clone(), peers.network().clone());
+            let recorder = Recorder::new(history, node.clone(), engines, network, self.is_disk_full.clone());
+            self.spawn("history", recorder.run(self.stop()));
+        }
         node.waits.set_rows(waits.clone());
         node.waits.set_peers(Arc::new(WaitPeers(peers.clone())));
         let (searching, stopping) = (node.waits.clone().search(), self.stop());
@@ -756,7 +764,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
 
     /// Starts to watch the disk of this node.
     fn watch_disk(&mut self, peers: Peers, store: Store) {
-        let (writes, is_full) = (self.writes.clone(), Arc::<AtomicBool>::default());
+        let (writes, is_full) = (self.writes.clone(), self.is_disk_full.clone());
         let (env, engines, network) = (self.env.clone(), self.engines.clone(), peers.network().clone());
         let probing = sickness::probe::run(env, engines, network, writes.clone(), is_full.clone());
         self.spawn_until_stop("disk-probe", probing);
@@ -849,7 +857,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         });
         self.spawn(
             "outage-log",
-            outage_log::run(peers.clone(), store.clone(), overview.clone(), stop.clone()),
+            outage_log::run(peers.clone(), store.clone(), overview.clone(), node.clone(), stop.clone()),
         );
         self.spawn("lost-nodes", replication::mind_losses(store.clone(), network.clone(), stop.clone()));
         let replicating = replication::run(store.clone(), network.clone(), overview.clone(), stop.clone());

@@ -96,6 +96,7 @@ pub async fn start(
         memory_bytes: 1 << 30,
         temp_dir: temp.path().to_owned(),
         encrypts_temp_files: false,
+        history: None,
         gc_ttl: Duration::from_secs(3600),
         gc_interval: Duration::from_secs(1),
         commit_deadline_max: Duration::from_secs(600),
