@@ -9,19 +9,30 @@
 
 #[macro_use]
 mod html;
+mod costs;
+mod history_page;
 mod jobs;
 mod layout;
 mod login;
 mod logins;
 mod nodes;
+mod overview;
+mod past;
+mod plot;
+mod problems;
 mod ranges;
 mod recent;
 mod regions;
 mod request;
+mod runbooks;
+mod samples;
 mod sessions;
+mod statement;
 mod statements;
 mod streams;
+mod tables;
 mod units;
+mod window;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,8 +51,11 @@ use range::WaitGraph;
 use self::html::Html;
 use self::layout::{Frame, Page};
 use self::logins::Logins;
+use self::overview::Overview;
+use self::past::Shared;
 use self::recent::Recent;
 use self::request::Fields;
+use self::window::Window;
 use crate::cluster::inspection::Inspected;
 use crate::cluster::range_status::RangeStatuses;
 
@@ -83,6 +97,9 @@ struct Console {
     logins: Logins,
     ranges: Recent<Result<Vec<RangeStatus>, String>>,
     statements: Recent<Gathered<StatementReport>>,
+    overviews: Shared<Overview>,
+    /// The other pages that read the history.
+    pages: Shared<Html>,
 }
 
 /// One request for a page.
@@ -91,6 +108,8 @@ struct Visit<'a> {
     observer: &'a Observer,
     /// The query of its URL.
     query: Fields,
+    /// When it began.
+    now: i64,
 }
 
 /// The pages of the console.
@@ -100,6 +119,8 @@ pub fn router(parts: Parts) -> Router {
         logins: Logins::default(),
         ranges: Recent::default(),
         statements: Recent::default(),
+        overviews: Shared::default(),
+        pages: Shared::default(),
     };
     let file = |kind: &'static str, text: &'static str| {
         get(move || async move { ([(header::CONTENT_TYPE, kind)], text) })
@@ -110,7 +131,7 @@ pub fn router(parts: Parts) -> Router {
         .route("/icon.svg", file("image/svg+xml", include_str!("console/icon.svg")))
         .route("/login", get(login::form).post(login::log_in))
         .route("/logout", post(login::log_out));
-    for page in Page::ALL {
+    for page in Page::MENU.into_iter().chain(Page::LINKED) {
         router =
             router.route(page.path(), get(move |console, peer, request| show(page, console, peer, request)));
     }
@@ -136,7 +157,7 @@ async fn show(
         return Redirect::to("/login").into_response();
     };
     let query = Fields::parse(request.uri.query().unwrap_or_default().as_bytes());
-    let visit = Visit { console: &console, observer: &observer, query };
+    let visit = Visit { console: &console, observer: &observer, query, now: console.parts.sql.now() };
     let (status, content) = match page.refusal(&observer) {
         Some(why) => (StatusCode::FORBIDDEN, layout::warning(why)),
         None => match tokio::time::timeout(PAGE_WITHIN, visit.content(page)).await {
@@ -162,7 +183,20 @@ impl Visit<'_> {
             Page::Jobs => jobs::page(self).await,
             Page::Streams => streams::page(self).await,
             Page::Placement => ranges::decisions(self).await,
+            Page::History => self.shared(page, Box::pin(history_page::page(self))).await,
+            Page::Statement => self.shared(page, Box::pin(statement::page(self))).await,
+            Page::Tables => tables::page(self).await,
+            Page::Runbooks => runbooks::page(&self.query),
         }
+    }
+
+    async fn shared(&self, page: Page, new: impl Future<Output = Html>) -> Html {
+        Arc::unwrap_or_clone(self.console.pages.get(self, page.path(), new).await)
+    }
+
+    /// The time that the query asks for.
+    fn window(&self) -> Window {
+        Window::of(&self.query, self.now)
     }
 
     fn parts(&self) -> &Parts {

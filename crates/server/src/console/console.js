@@ -9,10 +9,13 @@ const stale = /** @type {HTMLElement} */ (document.getElementById("stale"));
 let paused = false;
 
 /**
- * Whether new content would disturb the reader, who types or selects text.
+ * Whether new content would disturb the reader, who types, selects text or reads a plan.
  * @returns {boolean}
  */
 function isInUse() {
+  if (document.querySelector("details[open]")) {
+    return true;
+  }
   return paused || document.activeElement instanceof HTMLInputElement || String(getSelection() ?? "") !== "";
 }
 
@@ -50,7 +53,8 @@ pause.addEventListener("click", () => {
 });
 for (;;) {
   await new Promise((resolve) => setTimeout(resolve, PAUSE));
-  if (!document.hidden && !isInUse()) {
+  // A runbook does not change, and neither does a time that is over.
+  if (!document.hidden && !isInUse() && !document.getElementById("still")) {
     await refresh();
   }
 }

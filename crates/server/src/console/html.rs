@@ -1,4 +1,4 @@
-//! [`Html`]: markup that is safe to send. Only [`html!`] makes it, from a literal and from values that it escapes.
+//! [`Html`]: markup that is safe to send. [`html!`] makes it, from a literal and from values that it escapes.
 
 use std::fmt::Write as _;
 
@@ -19,6 +19,11 @@ pub struct Html(String);
 impl Html {
     pub(super) fn from_macro(markup: std::fmt::Arguments<'_>) -> Html {
         Html(markup.to_string())
+    }
+
+    /// What a library has made of figures, or of the manual. It must contain no text of a user.
+    pub(super) fn rendered(markup: String) -> Html {
+        Html(markup)
     }
 }
 

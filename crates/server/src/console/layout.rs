@@ -9,11 +9,15 @@ use super::units;
 
 /// A table shows at most this many rows at once.
 const ROWS_MAX: usize = 100;
+/// On a page with several tables, each begins with this many.
+const SECTION_ROWS_MAX: usize = 10;
 
 /// A page of the console.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Page {
     Nodes,
+    History,
+    Tables,
     Ranges,
     HotRanges,
     Sessions,
@@ -21,12 +25,18 @@ pub enum Page {
     Jobs,
     Streams,
     Placement,
+    Statement,
+    Runbooks,
 }
 
 impl Page {
-    /// In the order of the menu.
-    pub const ALL: [Page; 8] = [
+    /// Those that only links lead to.
+    pub const LINKED: [Page; 2] = [Page::Statement, Page::Runbooks];
+    /// The others, in their order.
+    pub const MENU: [Page; 10] = [
         Page::Nodes,
+        Page::History,
+        Page::Tables,
         Page::Ranges,
         Page::HotRanges,
         Page::Sessions,
@@ -50,6 +60,10 @@ impl Page {
             Page::Jobs => ("/jobs", "Jobs"),
             Page::Streams => ("/streams", "Streams"),
             Page::Placement => ("/placement", "Placement"),
+            Page::History => ("/history", "History"),
+            Page::Tables => ("/tables", "Tables"),
+            Page::Statement => ("/statement", "Statement"),
+            Page::Runbooks => ("/runbooks", "Runbooks"),
         }
     }
 
@@ -60,6 +74,8 @@ impl Page {
             Page::Statements => "pg_stat_statements",
             Page::Jobs => "holdfast_jobs",
             Page::Streams => "pg_replication_slots",
+            // Each kind of record has a view of its own, which `Past::read` checks.
+            Page::History | Page::Statement | Page::Runbooks => return None,
             _ if observer.sees_cluster() => return None,
             _ => {
                 return Some(
@@ -115,9 +131,9 @@ impl Frame<'_> {
 <header><strong>Holdfast</strong><nav>{}</nav><div class="account"><button id="pause" hidden>Pause</button>{}</div></header>
 <p id="stale" class="warning" role="alert" hidden></p>
 <main><div class="title"><h1>{}</h1><span>as seen by node {} at <time>{} UTC</time></span></div>{}</main>
-<footer><a href="/healthz">health</a><a href="/readyz">readiness</a><a href="/metrics">metrics</a></footer></body></html>"#,
+<footer><a href="/runbooks">runbooks</a><a href="/healthz">health</a><a href="/readyz">readiness</a><a href="/metrics">metrics</a></footer></body></html>"#,
             head,
-            Page::ALL.iter().map(link).collect::<Html>(),
+            Page::MENU.iter().map(link).collect::<Html>(),
             account,
             title,
             self.sql.coordinator.node().0,
@@ -144,7 +160,7 @@ pub fn tile(tone: Tone, figure: impl std::fmt::Display, what: &str) -> Html {
 }
 
 /// Links that set one field of the query. The first choice is the default.
-pub fn choices(query: &Fields, field: &str, all: impl Iterator<Item = (&'static str, String)>) -> Html {
+pub fn choices<'a>(query: &Fields, field: &str, all: impl Iterator<Item = (&'a str, String)>) -> Html {
     let link = |(at, (value, title)): (usize, (&str, String))| {
         let is_chosen = query.get(field) == value || (at == 0 && query.get(field).is_empty());
         let href = query.with("page", "").with(field, value);
@@ -164,6 +180,27 @@ pub fn search(query: &Fields, hint: &str, kept: &str) -> Html {
         kept,
         query.get(kept)
     )
+}
+
+/// One of several tables of a page, with its id and its title. It shows its first rows, unless the field `all` names it.
+pub fn section<T>(
+    query: &Fields,
+    (id, title): (&str, &str),
+    rows: &[T],
+    table: impl FnOnce(&[T]) -> Html,
+) -> Html {
+    let (shown, more) = if query.get("all") == id {
+        paged(query, rows)
+    } else if rows.len() > SECTION_ROWS_MAX {
+        let href = query.with("page", "").with("all", id);
+        let all = units::count(rows.len() as u64);
+        let more =
+            html!(r#"<div class="choices pages"><a href="?{}#{}">Show all {}</a></div>"#, href, id, all);
+        (&rows[..SECTION_ROWS_MAX], more)
+    } else {
+        (rows, Html::default())
+    };
+    html!(r#"<section id="{}"><h2>{}</h2>{}{}</section>"#, id, title, table(shown), more)
 }
 
 /// The rows that the field `page` of the query asks for, and links to the others.

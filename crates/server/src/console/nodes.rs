@@ -1,4 +1,4 @@
-//! The first page: the health of the cluster, and its nodes.
+//! The first page: what is wrong, the plots, and the nodes.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,8 @@ use proto::RangeMode;
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, optional, table, text};
 use super::layout::{note, tile, warning};
-use super::{Visit, ranges, regions, units};
+use super::overview::Overview;
+use super::{Visit, problems, ranges, regions, units};
 use crate::cluster::inspection::{Inspection, NodeFacts};
 
 /// The part of one node in all ranges.
@@ -24,8 +25,12 @@ pub async fn page(visit: &Visit<'_>) -> Html {
     let status = &visit.parts().ranges;
     let (network, me) = (status.peers.network(), status.store.node());
     let call = Inspection::node();
-    let (others, listed, conflicts) =
-        tokio::join!(status.peers.ask_all(&call), ranges::list(visit), unasked_conflicts(visit));
+    let (others, listed, conflicts, overview) = tokio::join!(
+        status.peers.ask_all(&call),
+        ranges::list(visit),
+        unasked_conflicts(visit),
+        visit.console.overviews.get(visit, "", Box::pin(Overview::new(visit)))
+    );
     let facts: BTreeMap<NodeId, NodeFacts> =
         others.found.into_iter().chain([(me, visit.here().facts())]).collect();
     let all = listed.as_deref().unwrap_or_default();
@@ -45,9 +50,9 @@ pub async fn page(visit: &Visit<'_>) -> Html {
 
     let (nodes, summary) = (network.nodes(), status.overview.summary());
     let is_live = |node| node == me || network.is_live(node) || facts.contains_key(&node);
-    let sickness = |node| Some((node, network.condition_of(node)?.description()?));
-    let sick: BTreeMap<NodeId, String> = nodes.iter().filter_map(|entry| sickness(entry.node)).collect();
-    let live = nodes.iter().filter(|entry| is_live(entry.node)).count();
+    let is_sick = |node| network.condition_of(node).is_some_and(|condition| condition.sickness().is_some());
+    let down: Vec<NodeId> = nodes.iter().map(|entry| entry.node).filter(|node| !is_live(*node)).collect();
+    let live = nodes.len() - down.len();
     let in_mode = |modes: &[RangeMode]| all.iter().filter(|range| modes.contains(&range.mode)).count() as u64;
     let (lacking, unavailable) = (
         in_mode(&[RangeMode::Recovery, RangeMode::Degraded, RangeMode::Floor]),
@@ -55,7 +60,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
     );
     let unless_zero = |count: u64, tone| if count == 0 { Tone::Good } else { tone };
     let mut tiles = vec![tile(
-        unless_zero((nodes.len() - live) as u64, Tone::Bad),
+        unless_zero(down.len() as u64, Tone::Bad),
         format!("{live} of {}", nodes.len()),
         "nodes live",
     )];
@@ -77,7 +82,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         let (node, facts, known) = (entry.node, facts.get(&entry.node), summary.node(entry.node));
         let share = listed.is_ok().then(|| shares.get(&node).copied().unwrap_or_default());
         let state = match network.silent_for(node) {
-            _ if sick.contains_key(&node) => Tone::Bad.badge("sick"),
+            _ if is_sick(node) => Tone::Bad.badge("sick"),
             Some(silent) if !is_live(node) => {
                 Tone::Bad.badge(format!("silent for {}", units::millis(silent.as_secs_f64() * 1e3)))
             }
@@ -119,11 +124,13 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         Number("Version"),
     ];
     html!(
-        r#"{}{}{}{}<div class="tiles">{}</div>{}{}{}"#,
-        sick.iter().map(|(node, why)| warning(format!("Node {} is sick: {why}.", node.0))).collect::<Html>(),
+        r#"{}{}{}{}{}{}<div class="tiles">{}</div>{}{}{}"#,
+        problems::banner(&problems::of_present(visit, &down, all), &overview.problems),
         ranges::warnings(&listed),
         conflicts,
         visit.missing(&others.missing, "Its load, sessions and memory are not known."),
+        visit.window().controls(&visit.query, ""),
+        overview.plots,
         tiles.into_iter().collect::<Html>(),
         table(columns, rows, "There are no nodes."),
         regions,

@@ -23,14 +23,21 @@ impl<T> Default for Recent<T> {
 impl<T> Recent<T> {
     /// The last answer if it is recent, or else a new one. Other callers wait for that one.
     pub async fn get(&self, new: impl Future<Output = T>) -> Arc<T> {
+        self.get_kept(KEPT_MIN, KEPT_MAX, new).await
+    }
+
+    /// The same with other limits for how long an answer is used.
+    pub async fn get_kept(&self, min: Duration, max: Duration, new: impl Future<Output = T>) -> Arc<T> {
         let mut last = self.0.lock().await;
         let began = Instant::now();
         if let Some((answer, _)) = last.as_ref().filter(|(_, until)| began < *until) {
             return answer.clone();
         }
         let answer = Arc::new(new.await);
-        *last =
-            Some((answer.clone(), Instant::now() + (began.elapsed() * KEPT_TIMES).clamp(KEPT_MIN, KEPT_MAX)));
+        *last = Some((
+            answer.clone(),
+            Instant::now() + (began.elapsed() * KEPT_TIMES).max(min).max(KEPT_MIN).min(max),
+        ));
         answer
     }
 }

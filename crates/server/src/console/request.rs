@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Further fields are ignored. The console has at most three.
+/// Further fields are ignored. The console has at most five.
 const FIELDS_MAX: usize = 8;
 
 /// Names and values. `Display` encodes them again.

@@ -5,7 +5,7 @@ use exec::statement_stats::StatementRow;
 use super::html::Column::{Long, Number};
 use super::html::{Html, code, table, text};
 use super::layout::{choices, note, paged, search};
-use super::{Visit, units};
+use super::{Visit, statement, units};
 
 /// The orders: their values in the query, their titles, and what they sort by. The first is the default.
 const ORDERS: [(&str, &str, fn(&StatementRow) -> f64); 6] = [
@@ -18,7 +18,7 @@ const ORDERS: [(&str, &str, fn(&StatementRow) -> f64); 6] = [
 ];
 
 pub async fn page(visit: &Visit<'_>) -> Html {
-    let Visit { console, observer, query } = visit;
+    let Visit { console, observer, query, .. } = visit;
     let all = console.statements.get(console.parts.sql.statements()).await;
     let wanted = query.get("q").trim().to_lowercase();
     let seen = all.found.rows.iter().filter(|row| observer.sees_statement(&row.key));
@@ -32,7 +32,13 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         let role = observer.role_name(row.key.role).unwrap_or("a dropped role");
         let database = observer.database_name(row.key.database).unwrap_or("a dropped database");
         [
-            html!("{}<small>{} in {}</small>", code(&row.text, row.text.len()), role, database),
+            html!(
+                r#"{}<small>{} in {} · <a href="{}">plans</a></small>"#,
+                code(&row.text, row.text.len()),
+                role,
+                database,
+                statement::link(visit.window(), row.key.query_id)
+            ),
             html!(
                 r#"{}<progress max="{}" value="{}"></progress>"#,
                 units::millis(row.total_ms),

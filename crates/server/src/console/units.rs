@@ -19,6 +19,16 @@ pub fn rate(per_second: f64) -> String {
     }
 }
 
+/// The nearest whole number.
+pub fn whole(number: f64) -> String {
+    count(number.round() as u64)
+}
+
+/// `85 %`
+pub fn percent(percent: f64) -> String {
+    format!("{percent:.0} %")
+}
+
 /// `1.5 MiB`
 pub fn bytes(bytes: u64) -> String {
     let power = (bytes.max(1).ilog2() / 10).min(4);
@@ -39,6 +49,11 @@ pub fn millis(millis: f64) -> String {
     }
 }
 
+/// The same for microseconds.
+pub fn micros(micros: u64) -> String {
+    millis(micros as f64 / 1000.0)
+}
+
 /// The time between two moments in microseconds.
 pub fn between(from: i64, to: i64) -> String {
     millis(to.saturating_sub(from) as f64 / 1000.0)
@@ -48,6 +63,13 @@ pub fn between(from: i64, to: i64) -> String {
 pub fn time(micros: i64) -> String {
     let whole = Datum::Timestamp(micros - micros % 1_000_000);
     datum::text::to_string(&whole, Type::Timestamp, datum::settings::default_settings())
+}
+
+/// The same as short as a page that shows this span allows: `14:30:05`, or `01-31 14:30` for half a day or more.
+pub fn time_within(micros: i64, span: i64) -> String {
+    let full = time(micros);
+    let part = if span < 43_200_000_000 { full.get(11..19) } else { full.get(5..16) };
+    part.unwrap_or(full.as_str()).to_owned()
 }
 
 #[cfg(test)]
@@ -62,5 +84,6 @@ mod tests {
         let times = ["0.00 ms", "0.25 ms", "250 ms", "2.5 s", "1 min 1 s", "1 h 0 min", "1 d 1 h"];
         assert_eq!([-3.0, 0.25, 250.0, 2500.0, 61e3, 3600e3, 90_000e3].map(millis), times);
         assert_eq!(time(61_500_000), "2000-01-01 00:01:01");
+        assert_eq!([1, i64::MAX].map(|span| time_within(61_500_000, span)), ["00:01:01", "01-01 00:01"]);
     }
 }
