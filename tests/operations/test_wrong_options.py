@@ -8,7 +8,8 @@ import pytest
 from harness import eventually, holdfast
 from harness.addresses import free_addr
 
-SIZES = ["max-statement-bytes", "process-bytes", "memory-bytes", "cache-bytes", "memtable-bytes", "range-max-bytes", "rebalance-rate"]
+SIZES = ["max-statement-bytes", "process-bytes", "memory-bytes", "cache-bytes", "memtable-bytes", "range-max-bytes", "rebalance-rate",
+         "history-bytes"]
 
 
 def failure(*words):
