@@ -8,7 +8,7 @@ from playwright.sync_api import expect, sync_playwright
 
 DESKTOP = {"viewport": {"width": 1280, "height": 800}}
 PHONE = {"viewport": {"width": 375, "height": 740}, "is_mobile": True, "has_touch": True, "color_scheme": "dark"}
-PAGES = ["Nodes", "Ranges", "Hot ranges", "Sessions", "Statements", "Jobs", "Streams", "Placement"]
+PAGES = ["Nodes", "History", "Tables", "Ranges", "Hot ranges", "Sessions", "Statements", "Jobs", "Streams", "Placement"]
 
 # A page refreshes every three seconds, and the machine may be busy.
 expect.set_options(timeout=60_000)
@@ -51,7 +51,7 @@ def three_nodes(cluster, **more):
 def go(page, title):
     """Follows a link of the menu."""
     page.get_by_role("navigation").get_by_role("link", name=title, exact=True).click()
-    expect(page.get_by_role("heading")).to_have_text(title)
+    expect(page.get_by_role("heading", level=1)).to_have_text(title)
 
 
 def row(page, text):

@@ -12,7 +12,7 @@ from harness import eventually, psql
 
 # ruff: noqa: F811
 
-PATHS = ["/", "/ranges", "/hot-ranges", "/sessions", "/statements", "/jobs", "/streams", "/placement"]
+PATHS = ["/", "/ranges", "/hot-ranges", "/sessions", "/statements", "/jobs", "/streams", "/placement", "/tables", "/history", "/statement", "/runbooks"]
 
 
 def attempt(page, user, password, **more):
@@ -49,7 +49,7 @@ def test_a_role_sees_what_it_sees_in_sql(start, certs, visit):
             expect(row(ops, "CREATE ROLE of_root")).to_be_visible()
             assert "of_root" not in ann.content() and "hunter2" not in ops.content()
         root.rollback()
-    assert [ann.request.get(path).status for path in PATHS] == [403, 403, 403, 200, 200, 200, 200, 403]
+    assert [ann.request.get(path).status for path in PATHS] == [403, 403, 403, 200, 200, 200, 200, 403, 403, 200, 200, 200]
     psql(secure_node.url(), "-c", 'REVOKE pg_monitor FROM "<i>ops"')
     go(ops, "Nodes")
     expect(ops.get_by_text("This page needs a superuser")).to_be_visible()

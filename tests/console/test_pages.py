@@ -98,6 +98,7 @@ def test_the_pages_say_what_is_missing_without_a_node_and_without_a_quorum(clust
     nodes[1].kill()
     expect(cell(row(page, nodes[1].rpc_addr), "State")).to_contain_text("silent")
     expect(page.locator(".tile").filter(has_text="not at target").locator("b")).to_have_text("1")
+    expect(page.locator(".problems")).to_contain_text(f"Node {silent} is silent now")
     expect(lost.get_by_role("alert")).to_contain_text("This node does not answer")
     said = psql(nodes[0].url(), "-c", "SELECT count(*) FROM pg_stat_statements", "-c", "SELECT pg_stat_statements_reset()", check=False)
     assert f"node {silent} has not answered: its rows are missing" in said
@@ -109,6 +110,10 @@ def test_the_pages_say_what_is_missing_without_a_node_and_without_a_quorum(clust
         go(page, title)
         expect(page.get_by_text(re.compile(r"Node \d does not answer"))).to_have_count(2)
     expect(page.get_by_text("Ranges without a leaseholder")).to_contain_text("1 of 1")
+    expect(page.get_by_role("link", name="No quorum")).to_be_visible()
+    go(page, "History")
+    expect(page.get_by_text(re.compile(r"Node \d has not answered in full"))).to_have_count(2)
+    expect(row(page, "node lost").first).to_be_visible()
     go(page, "Ranges")
     expect(cell(page.locator("tbody tr"), "Mode")).to_have_text(["floor"])
     expect(cell(page.locator("tbody tr"), "Leaseholder")).to_have_text([""])
