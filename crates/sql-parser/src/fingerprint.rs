@@ -2,6 +2,9 @@
 //!
 //! Both come from the tokens. So spaces, comments and the case of words do not matter, and every kind of statement
 //! loses its constants, also `ALTER ROLE … PASSWORD`.
+//!
+//! As in PostgreSQL 18, what drivers vary does not count either: the names of savepoints and of deallocated statements,
+//! the values of SET, and the length of a list of constants.
 
 use super::keywords::K;
 use super::lexer::{Tok, Token};
@@ -12,20 +15,42 @@ enum Part {
     Kept(Token),
     /// A constant with its sign, from this byte to that one.
     Constant(u32, u32),
+    /// The items of `IN (…)` or `ARRAY[…]`, if they are two or more constants or parameters.
+    List(u32, u32),
+    /// A word that can be left out or replaced without changing the meaning. Only the text has it.
+    Optional(Token),
 }
 
 /// Calls `visit` for the parts of a statement, in order.
 fn parts(source: &str, tokens: &[Token], mut visit: impl FnMut(Part)) {
+    let tokens = match tokens {
+        [tokens @ .., Token { tok: Tok::End, .. }] => tokens,
+        tokens => tokens,
+    };
+    let value_at = final_value(source, tokens);
     let tok = |at: usize| tokens.get(at).map_or(Tok::End, |token| token.tok);
     let kw = |at: usize| tokens.get(at).map_or(K::IDENT, |token| token.kw);
     // The depth of parentheses, and the depth at which a list of ORDER BY or GROUP BY is open.
     let (mut depth, mut by_list) = (0u32, None);
     let (mut sign, mut setting) = (None, Setting::default());
+    let mut list_end = 0;
     for (at, token) in tokens.iter().enumerate() {
+        if at < list_end {
+            continue;
+        }
         let before = at.wrapping_sub(1);
+        if let Some(value_at) = value_at {
+            if at == value_at {
+                return visit(Part::Constant(token.pos, tokens.last().map_or(token.end, |last| last.end)));
+            }
+            let is_assignment = at + 1 == value_at && assigns(source, token);
+            if at > 0 && (kw(0) != K::SET || is_assignment || (at == 1 && token.kw == K::SESSION)) {
+                visit(Part::Optional(*token));
+                continue;
+            }
+        }
         let after_symbol = matches!(tok(before), Tok::Op | Tok::Punct(b'(' | b'[' | b','));
         let is_constant = match token.tok {
-            Tok::End => break,
             _ if setting.is_value(token) => true,
             Tok::String | Tok::Escape | Tok::UnicodeString | Tok::Dollar | Tok::Bits | Tok::Hex => true,
             Tok::Decimal => true,
@@ -47,6 +72,14 @@ fn parts(source: &str, tokens: &[Token], mut visit: impl FnMut(Part)) {
             }
             Tok::Punct(b'(' | b'[') => {
                 depth += 1;
+                let may_be_list =
+                    matches!((kw(before), token.tok), (K::IN, Tok::Punct(b'(')) | (K::ARRAY, Tok::Punct(b'[')));
+                if may_be_list && let Some(items @ [first, .., last]) = constant_list(source, &tokens[at + 1..]) {
+                    visit(Part::Kept(*token));
+                    visit(Part::List(first.pos, last.end));
+                    list_end = at + 1 + items.len();
+                    continue;
+                }
                 false
             }
             Tok::Punct(b')' | b']') => {
@@ -71,6 +104,66 @@ fn parts(source: &str, tokens: &[Token], mut visit: impl FnMut(Part)) {
     }
 }
 
+/// Where the name or value begins with which a statement about a savepoint, DEALLOCATE or SET ends.
+fn final_value(source: &str, tokens: &[Token]) -> Option<usize> {
+    let [first, .., last] = tokens else { return None };
+    let last_at = tokens.len() - 1;
+    let at = match first.kw {
+        K::SAVEPOINT | K::RELEASE => last_at,
+        K::DEALLOCATE if last.kw != K::ALL => last_at,
+        K::ROLLBACK if tokens.iter().any(|token| token.kw == K::TO) => last_at,
+        K::SET => match tokens.iter().position(|token| assigns(source, token)) {
+            Some(at) => at + 1,
+            None if matches!(tokens[last_at - 1].kw, K::ROLE | K::AUTHORIZATION) => last_at,
+            None => return None,
+        },
+        _ => return None,
+    };
+    (tokens.get(at)?.kw != K::DEFAULT).then_some(at)
+}
+
+fn assigns(source: &str, token: &Token) -> bool {
+    token.kw == K::TO || (token.tok == Tok::Op && text(source, token) == "=")
+}
+
+/// The tokens before the next closing bracket, if they are a [`Part::List`].
+fn constant_list<'t>(source: &str, tokens: &'t [Token]) -> Option<&'t [Token]> {
+    let (mut rest, mut count) = (tokens, 0_usize);
+    loop {
+        count += 1;
+        match after_constant(source, rest)? {
+            [Token { tok: Tok::Punct(b','), .. }, more @ ..] => rest = more,
+            after @ [Token { tok: Tok::Punct(b')' | b']'), .. }, ..] if count > 1 => {
+                return tokens.get(..tokens.len() - after.len());
+            }
+            _ => return None,
+        }
+    }
+}
+
+/// Skips a parameter or a constant with its sign and its type: `-1`, `$1::bigint`, `date '2020-01-01'`.
+fn after_constant<'t>(source: &str, tokens: &'t [Token]) -> Option<&'t [Token]> {
+    let mut rest = match tokens {
+        [sign, Token { tok: Tok::Integer | Tok::Decimal, .. }, rest @ ..] if text(source, sign) == "-" => rest,
+        [
+            Token { tok: Tok::Word, kw: K::IDENT | K::TIME | K::TIMESTAMP | K::INTERVAL, .. },
+            Token { tok: Tok::String, .. },
+            rest @ ..,
+        ] => rest,
+        [first, rest @ ..] => match first.tok {
+            Tok::String | Tok::Escape | Tok::UnicodeString | Tok::Dollar | Tok::Bits | Tok::Hex => rest,
+            Tok::Integer | Tok::Decimal | Tok::Param => rest,
+            Tok::Word if matches!(first.kw, K::TRUE | K::FALSE | K::NULL) => rest,
+            _ => return None,
+        },
+        [] => return None,
+    };
+    while let [Token { tok: Tok::Cast, .. }, Token { tok: Tok::Word | Tok::Quoted, .. }, more @ ..] = rest {
+        rest = more;
+    }
+    Some(rest)
+}
+
 fn text<'a>(source: &'a str, token: &Token) -> &'a str {
     source.get(token.pos as usize..token.end as usize).unwrap_or_default()
 }
@@ -79,10 +172,12 @@ fn text<'a>(source: &'a str, token: &Token) -> &'a str {
 pub(super) fn fingerprint(source: &str, tokens: &[Token]) -> u64 {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     let mut add = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    // UTF-8 has neither 0xfe nor 0xff.
+    // UTF-8 has no byte from 0xfd on.
     parts(source, tokens, |part| match part {
         // Both look the same in the text.
         Part::Constant(..) | Part::Kept(Token { tok: Tok::Param, .. }) => add(0xfe),
+        Part::List(..) => add(0xfd),
+        Part::Optional(_) => {}
         Part::Kept(token) => {
             let is_word = token.tok == Tok::Word;
             text(source, &token).bytes().for_each(|b| add(if is_word { b.to_ascii_lowercase() } else { b }));
@@ -93,14 +188,19 @@ pub(super) fn fingerprint(source: &str, tokens: &[Token]) -> u64 {
 }
 
 /// The text with `$n` for each constant, numbered after its own `params`, and without comments. At most `bytes_max`
-/// bytes: a longer one ends with `…`.
+/// bytes: a longer one ends with `…`. A list is `$n /*, ... */`; then the parameters are numbered anew.
 pub(super) fn normalize(source: &str, tokens: &[Token], params: u32, bytes_max: usize) -> String {
-    let (mut out, mut last, mut number) = (String::new(), 0, u64::from(params));
+    let mut has_list = false;
+    parts(source, tokens, |part| has_list |= matches!(part, Part::List(..)));
+    let (mut out, mut last, mut number) = (String::new(), 0, if has_list { 0 } else { u64::from(params) });
     parts(source, tokens, |part| {
         if out.len() > bytes_max {
             return;
         }
-        let (Part::Kept(Token { pos, end, .. }) | Part::Constant(pos, end)) = part;
+        let (pos, end) = match part {
+            Part::Kept(token) | Part::Optional(token) => (token.pos, token.end),
+            Part::Constant(pos, end) | Part::List(pos, end) => (pos, end),
+        };
         // Without a space, `LIMIT'1'` would become one word.
         let joins = matches!(part, Part::Constant(..)) && out.ends_with(char::is_alphanumeric);
         if (pos > last && !out.is_empty()) || joins {
@@ -108,10 +208,13 @@ pub(super) fn normalize(source: &str, tokens: &[Token], params: u32, bytes_max: 
         }
         last = end;
         match part {
-            Part::Kept(token) => out.push_str(text(source, &token)),
-            Part::Constant(..) => {
+            Part::Kept(token) | Part::Optional(token) if !has_list || token.tok != Tok::Param => {
+                out.push_str(text(source, &token));
+            }
+            _ => {
                 number += 1;
-                out.push_str(&format!("${number}"));
+                let more = if matches!(part, Part::List(..)) { " /*, ... */" } else { "" };
+                out.push_str(&format!("${number}{more}"));
             }
         }
     });
@@ -144,6 +247,13 @@ mod tests {
             ("SELECT a, 7 ORDER BY 1, f(a, 3), 2 LIMIT 5", "SELECT a, $1 ORDER BY 1, f(a, $2), 2 LIMIT $3"),
             ("SELECT a GROUP BY 1 UNION SELECT a, 2", "SELECT a GROUP BY 1 UNION SELECT a, $1"),
             ("SELECT date'2020-01-01'", "SELECT date $1"),
+            ("RELEASE SAVEPOINT \"s1\"", "RELEASE SAVEPOINT $1"),
+            ("DEALLOCATE p", "DEALLOCATE $1"),
+            ("SET LOCAL search_path TO a, 'b'", "SET LOCAL search_path TO $1"),
+            ("CALL p(1, 'x')", "CALL p($1, $2)"),
+            ("SELECT a IN ($2, -1, NULL), $1, 5", "SELECT a IN ($1 /*, ... */), $2, $3"),
+            ("SELECT ARRAY[1, 2], a IN (3), a IN (4, b)", "SELECT ARRAY[$1 /*, ... */], a IN ($2), a IN ($3, b)"),
+            ("SELECT (a, b) IN (SELECT 'x', 'y')", "SELECT (a, b) IN (SELECT $1, $2)"),
         ] {
             assert_eq!(last(text).normalized(100), normal);
         }
@@ -152,6 +262,30 @@ mod tests {
             assert_eq!(parsed.normalized(100), "ALTER ROLE a PASSWORD $1");
         }
         assert_eq!(last("SELECT ééééé").normalized(13), "SELECT é…");
+    }
+
+    #[test]
+    fn names_and_lists_that_drivers_vary_do_not_count() {
+        let groups: [&[&str]; 13] = [
+            &["SAVEPOINT a", "SAVEPOINT \"b\""],
+            &["RELEASE a", "RELEASE SAVEPOINT b", "RELEASE savepoint"],
+            &["ROLLBACK TO a", "ROLLBACK WORK TO SAVEPOINT b"],
+            &["ROLLBACK"],
+            &["DEALLOCATE a", "DEALLOCATE PREPARE b"],
+            &["DEALLOCATE ALL"],
+            &["SET a = 1", "SET SESSION a TO -2", "SET a = b, 'c'"],
+            &["SET a = DEFAULT"],
+            &["SET LOCAL a = 1"],
+            &["SET b = 1"],
+            &["SET ROLE a", "SET ROLE 'b'"],
+            &["SELECT a IN (1, 2)", "SELECT a IN ($1::date, $2, date '2020-01-01')"],
+            &["SELECT a IN (1)"],
+        ];
+        let mut seen = std::collections::BTreeSet::new();
+        for group in groups {
+            let first = last(group[0]).fingerprint();
+            assert!(seen.insert(first) && group.iter().all(|it| last(it).fingerprint() == first), "{group:?}");
+        }
     }
 
     #[test]

@@ -108,6 +108,10 @@ impl Session {
             job.end(true);
         }
         let Some(parsed) = &prepared.parsed else { return };
+        // As in PostgreSQL, only what it prepares has a row.
+        if matches!(parsed.kind(), StatementKind::Session("PREPARE")) {
+            return;
+        }
         let role = self.shared.change_settings(|settings| settings.identity().current().id.0);
         let key = StatementKey { role, database: self.shared.database.0, query_id: parsed.fingerprint() };
         self.node.statement_stats.add(key, sample, || parsed.normalized(TEXT_BYTES_MAX));
