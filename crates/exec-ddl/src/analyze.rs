@@ -87,7 +87,6 @@ impl Ddl<'_> {
             if self.catalog().is_restricted(&table) {
                 statistics.distributions.clear();
             }
-            self.node.changes.reset(table.id);
             self.node.note_analysis(&table, Analysis::Statement, statistics.rows, counted);
             self.tx.put_statistics(table.id, statistics)?;
         }

@@ -1,20 +1,25 @@
 //! ANALYZE in the background, for tables of which many rows have changed.
 //!
-//! Each node counts the rows that its sessions write. The results are not a version of the catalog, because that would
-//! conflict with the DDL of users. They have keys of their own, which all nodes read once in each round. The optimiser
-//! uses whichever statistics are newer: these, or those of the statement ANALYZE.
+//! A table is due by `n_mod_since_analyze`, the [counter](crate::counters) of all nodes. In each round a node adds it up
+//! for the tables that its own sessions have changed, so the node with the last change sees the whole sum. Its first
+//! round also takes the tables with saved changes. Nodes whose rounds overlap may both analyze a table.
+//!
+//! The results are not a version of the catalog, because that would conflict with the DDL of users. They have keys of
+//! their own, which all nodes read once in each round. The optimiser uses whichever statistics are newer: these, or
+//! those of the statement ANALYZE.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::Key;
 use base::map::HashMap;
-use base::shards::Sharded;
 use base::version::Version;
-use catalog::{DescriptorId, RelationKind, SessionCatalog, Snapshot, TableLayout, encoding, keys};
+use catalog::{DescriptorId, RelationKind, SessionCatalog, Snapshot, TableDescriptor, TableLayout, encoding, keys};
 use datum::Result;
 use parking_lot::Mutex;
 use proto::BoxFuture;
+use system_views::{Counter, CounterReport};
 use txn::{OwnWrites, Read, TxnOptions};
 
 use crate::counters::Analysis;
@@ -37,42 +42,25 @@ const ROWS_MIN: f64 = 1000.0;
 /// A round deletes the statistics of at most so many dropped tables.
 const ORPHANS_PER_ROUND: usize = 1000;
 
-/// The rows that the sessions of this node have written since each table was analyzed, including rolled back ones.
+/// What a node keeps between its rounds.
 #[derive(Default)]
-pub struct Changes(Sharded<Mutex<HashMap<DescriptorId, u64>>>);
+pub(crate) struct Analyses(Mutex<State>);
 
-impl Changes {
-    pub fn add(&self, table: DescriptorId, rows: usize) {
-        *self.0.local().lock().entry(table).or_default() += rows as u64;
-    }
+#[derive(Default)]
+struct State {
+    /// A round has looked at the changes from before the start of the node.
+    knows_saved_changes: bool,
+    /// The next round tries these again.
+    failed: Vec<DescriptorId>,
+    /// [`Counter::Changes`] of each table when it was last found to have fewer rows than [`ROWS_MIN`].
+    too_small: HashMap<DescriptorId, i64>,
+}
 
-    /// The table has been analyzed.
-    pub fn reset(&self, table: DescriptorId) {
-        // The first shard comes last, because `take_due` moves counts there.
-        for shard in self.0.iter().rev() {
-            shard.lock().remove(&table);
-        }
-    }
-
-    /// The tables that are due. Their counts begin again.
-    fn take_due(&self, catalog: &Snapshot) -> Vec<DescriptorId> {
-        let mut totals = self.0.first().lock();
-        for shard in self.0.iter().skip(1) {
-            let counts = std::mem::take(&mut *shard.lock());
-            for (table, rows) in counts {
-                *totals.entry(table).or_default() += rows;
-            }
-        }
-        let mut due = Vec::new();
-        totals.retain(|id, count| {
-            let rows = catalog.statistics(*id).map_or(0.0, |known| known.rows);
-            let is_due = *count as f64 >= CHANGED_MIN.0 + CHANGED_MIN.1 * rows;
-            due.extend(is_due.then_some(*id));
-            !is_due && catalog.table_by_id(*id).is_some()
-        });
-        due.sort();
-        due
-    }
+/// Whether a table is of a kind that is analyzed in the background.
+fn is_analyzed(table: &TableDescriptor, snapshot: &Snapshot) -> bool {
+    let is_temporary = snapshot.schema_by_id(table.schema).is_none_or(|schema| schema.temporary.is_some());
+    let is_off = table.option("autovacuum_enabled").and_then(catalog::option_flag) == Some(false);
+    table.kind == RelationKind::Table && !is_temporary && !is_off
 }
 
 impl Node {
@@ -103,8 +91,9 @@ impl Node {
             if !IS_ENABLED.get() {
                 return Ok(());
             }
-            for id in self.changes.take_due(&self.catalog.latest()) {
+            for id in self.due_tables().await? {
                 if let Err(error) = self.analyze_table(id).await {
+                    self.analyses.0.lock().failed.push(id);
                     tracing::info!(
                         table = id.0,
                         code = error.code(),
@@ -116,17 +105,52 @@ impl Node {
         })
     }
 
+    async fn due_tables(&self) -> Result<Vec<DescriptorId>> {
+        let is_first_round = !self.analyses.0.lock().knows_saved_changes;
+        let mut changed = BTreeSet::new();
+        if is_first_round {
+            changed.extend(self.tables_with_saved_changes().await?);
+        }
+        changed.extend(self.take_changed_tables());
+        let catalog = self.catalog.latest();
+        {
+            let mut state = self.analyses.0.lock();
+            state.knows_saved_changes = true;
+            changed.extend(std::mem::take(&mut state.failed));
+            state.too_small.retain(|id, _| catalog.table_by_id(*id).is_some());
+        }
+        let mut by_database: BTreeMap<DescriptorId, Vec<Arc<TableDescriptor>>> = BTreeMap::new();
+        for id in changed {
+            if let Some(table) = catalog.table_by_id(id).filter(|table| is_analyzed(table, &catalog)) {
+                by_database.entry(table.database).or_default().push(table.clone());
+            }
+        }
+        let mut due = Vec::new();
+        for tables in by_database.values() {
+            let counted = self.table_counters(tables, &catalog).await;
+            due.extend(tables.iter().map(|table| table.id).filter(|id| self.is_due(*id, &counted, &catalog)));
+        }
+        Ok(due)
+    }
+
+    fn is_due(&self, id: DescriptorId, counted: &CounterReport, catalog: &Snapshot) -> bool {
+        let changes = counted.get(id, Counter::Changes);
+        // After a reset of the counters, the note is above them.
+        let sampled = self.analyses.0.lock().too_small.get(&id).copied().filter(|at| *at <= changes);
+        let before = counted.get(id, Counter::ChangesAtAnalyze).max(sampled.unwrap_or(0));
+        let rows = catalog.statistics(id).map_or(0.0, |known| known.rows);
+        changes.saturating_sub(before) as f64 >= CHANGED_MIN.0 + CHANGED_MIN.1 * rows
+    }
+
     async fn analyze_table(&self, id: DescriptorId) -> Result<()> {
         let taken = self.env.clock().wall();
         let (mut tx, snapshot) = self.read_now().await?;
         let Some(table) = snapshot.table_by_id(id).cloned() else { return Ok(()) };
-        let is_temporary =
-            snapshot.schema_by_id(table.schema).is_none_or(|schema| schema.temporary.is_some());
-        let is_off = table.option("autovacuum_enabled").and_then(catalog::option_flag) == Some(false);
-        if table.kind != RelationKind::Table || is_temporary || is_off {
+        let counted = self.table_counters(std::slice::from_ref(&table), &snapshot).await;
+        // Another node may have analyzed it during this round.
+        if !self.is_due(id, &counted, &snapshot) {
             return Ok(());
         }
-        let counted = self.table_counters(std::slice::from_ref(&table), &snapshot).await;
         let is_first = snapshot.statistics(id).is_none();
         let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
         let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
@@ -136,6 +160,7 @@ impl Node {
             statistics.distributions.clear();
         }
         if is_first && statistics.rows < ROWS_MIN {
+            self.analyses.0.lock().too_small.insert(id, counted.get(id, Counter::Changes));
             return Ok(());
         }
         let [time, values] = keys::background_statistics(id);
@@ -192,26 +217,5 @@ impl Node {
             });
             done.await.map_err(|error| from_txn(&error))
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_changes_of_all_threads_make_a_table_due() {
-        let changes = Changes::default();
-        std::thread::scope(|scope| {
-            for _ in 0..5 {
-                scope.spawn(|| {
-                    changes.add(DescriptorId(1), 100);
-                    changes.add(DescriptorId(2), 1000);
-                });
-            }
-        });
-        changes.reset(DescriptorId(2));
-        assert_eq!(changes.take_due(&Snapshot::default()), [DescriptorId(1)]);
-        assert!(changes.take_due(&Snapshot::default()).is_empty());
     }
 }

@@ -171,8 +171,7 @@ pub struct Node {
     pub garbage: tokio::sync::Notify,
     /// Wakes [`Node::store_choices_in_background`].
     pub(crate) older_definitions: tokio::sync::Notify,
-    /// Which tables need new statistics.
-    pub changes: crate::auto_analyze::Changes,
+    pub(crate) analyses: crate::auto_analyze::Analyses,
     /// When [`Node::follow_catalog`] reads the catalog again, by the monotonic clock.
     pub(crate) catalog_due: Mutex<Duration>,
     /// See [`Node::set_sole_gateway`].
@@ -331,7 +330,7 @@ impl Node {
             idempotency: Default::default(),
             garbage: tokio::sync::Notify::new(),
             older_definitions: tokio::sync::Notify::new(),
-            changes: Default::default(),
+            analyses: Default::default(),
             catalog_due: Mutex::default(),
             rowids: AtomicU64::new(0),
             unasked_conflicts: Mutex::default(),

@@ -42,6 +42,7 @@ impl Supervision {
     /// If the engines cannot be opened.
     pub async fn open(env: &Env, dir: &DataDir, options: &Options) -> Result<(RocksEngines, Supervision)> {
         let (engine, note) = (dir.engine(), dir.damage_note());
+        storage_rocks::watch_block_reads(server::note_blocks_read);
         let mut opened = storage_rocks::open(&engine, options);
         let damage = match &opened {
             Err(OpenError::Corrupt { why, .. }) => Some(why.clone()),

@@ -40,5 +40,6 @@ pub use clock::{ClockConfig, ClockReading, stored_bound};
 pub use cluster::Identity;
 pub use config::Config;
 pub use history::Config as HistoryConfig;
+pub use exec::counters::note_blocks_read;
 pub use node::{Identify, Listening, Node, StartError};
 pub use rpc::{Condition, Trouble};

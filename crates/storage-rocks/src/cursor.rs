@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, SnapshotWithThreadMode};
 use storage::{Cursor, CursorOptions, Result, Snapshot, Space};
 
+use crate::disk_reads;
 use crate::engine::Shared;
 
 /// A snapshot keeps this many point cursors for its next readers.
@@ -42,9 +43,9 @@ impl RocksSnapshot {
         }))
     }
 
-    fn cursor_on(&self, iterator: RawIterator, is_reusable: bool) -> Box<dyn Cursor> {
+    fn cursor_on(&self, iterator: RawIterator, is_reusable: bool, is_watched: bool) -> Box<dyn Cursor> {
         let iterator = ManuallyDrop::new(iterator);
-        Box::new(RocksCursor { entry: None, iterator, is_reusable, snapshot: self.clone() })
+        Box::new(RocksCursor { entry: None, iterator, is_reusable, is_watched, snapshot: self.clone() })
     }
 }
 
@@ -68,7 +69,7 @@ impl Snapshot for RocksSnapshot {
         crate::engine::stop_counting();
         let is_reusable = space == Space::Mvcc && options == CursorOptions::point();
         if is_reusable && let Some(iterator) = self.0.idle.lock().pop() {
-            return Ok(self.cursor_on(iterator, true));
+            return Ok(self.cursor_on(iterator, true, true));
         }
         let mut read = ReadOptions::default();
         if options.point {
@@ -91,7 +92,7 @@ impl Snapshot for RocksSnapshot {
         // iterator is dropped, or moved to `Inner::idle`.
         let iterator =
             unsafe { std::mem::transmute::<DBRawIteratorWithThreadMode<'_, DB>, RawIterator>(iterator) };
-        Ok(self.cursor_on(iterator, is_reusable))
+        Ok(self.cursor_on(iterator, is_reusable, space == Space::Mvcc && !options.bypass_cache))
     }
 }
 
@@ -103,6 +104,8 @@ struct RocksCursor {
     iterator: ManuallyDrop<RawIterator>,
     /// It is a point cursor without bounds, and has had no error.
     is_reusable: bool,
+    /// See [`disk_reads::watch_block_reads`].
+    is_watched: bool,
     snapshot: RocksSnapshot,
 }
 
@@ -121,6 +124,19 @@ impl Drop for RocksCursor {
 }
 
 impl RocksCursor {
+    /// Moves the iterator. The blocks that this reads count for the key that is sought, or else for the one that is found.
+    #[inline(always)]
+    fn step(&mut self, sought: Option<&[u8]>, step: impl FnOnce(&mut RawIterator)) -> Result<bool> {
+        let before = disk_reads::count();
+        step(&mut self.iterator);
+        let landed = self.landed();
+        let blocks = disk_reads::count().wrapping_sub(before);
+        if blocks > 0 && self.is_watched {
+            disk_reads::report(sought.unwrap_or_else(|| self.key()), blocks);
+        }
+        landed
+    }
+
     /// Updates `entry` after a move. Returns whether the cursor is on an entry.
     #[inline(always)]
     fn landed(&mut self) -> Result<bool> {
@@ -150,39 +166,32 @@ impl RocksCursor {
 
 impl Cursor for RocksCursor {
     fn seek(&mut self, key: &[u8]) -> Result<bool> {
-        self.iterator.seek(key);
-        self.landed()
+        self.step(Some(key), |iterator| iterator.seek(key))
     }
 
     fn seek_before(&mut self, key: &[u8]) -> Result<bool> {
-        self.iterator.seek_for_prev(key);
-        if self.landed()? && self.key() == key {
-            self.iterator.prev();
-            return self.landed();
+        if self.step(None, |iterator| iterator.seek_for_prev(key))? && self.key() == key {
+            return self.step(None, RawIterator::prev);
         }
         Ok(self.valid())
     }
 
     fn seek_to_first(&mut self) -> Result<bool> {
-        self.iterator.seek_to_first();
-        self.landed()
+        self.step(None, RawIterator::seek_to_first)
     }
 
     fn seek_to_last(&mut self) -> Result<bool> {
-        self.iterator.seek_to_last();
-        self.landed()
+        self.step(None, RawIterator::seek_to_last)
     }
 
     #[inline]
     fn next(&mut self) -> Result<bool> {
-        self.iterator.next();
-        self.landed()
+        self.step(None, RawIterator::next)
     }
 
     #[inline]
     fn prev(&mut self) -> Result<bool> {
-        self.iterator.prev();
-        self.landed()
+        self.step(None, RawIterator::prev)
     }
 
     #[inline]
@@ -201,8 +210,7 @@ impl Cursor for RocksCursor {
     }
 
     fn next_entry(&mut self) -> Result<Option<(&[u8], &[u8])>> {
-        self.iterator.next();
-        self.landed()?;
+        self.step(None, RawIterator::next)?;
         Ok(self.entry)
     }
 }

@@ -8,10 +8,11 @@
 //! the change of threads. Some file systems cannot read without waiting. On these, one slow read makes the next ones
 //! leave their workers.
 
+use std::cell::Cell;
 use std::ffi::c_int;
 use std::io;
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
+use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 use base::env::PhysicalClock as _;
@@ -29,6 +30,13 @@ static SUSPECT: AtomicU32 = AtomicU32::new(0);
 static WAITING: AtomicUsize = AtomicUsize::new(0);
 static WAITING_MAX: AtomicUsize = AtomicUsize::new(64);
 
+static WATCHER: OnceLock<fn(&[u8], u32)> = OnceLock::new();
+
+thread_local! {
+    /// The reads of this thread. The number wraps around.
+    static READS: Cell<u32> = const { Cell::new(0) };
+}
+
 /// Returns the number of bytes that were read, or the negated number of an error.
 type Read = unsafe extern "C" fn(c_int, u64, *mut u8, usize) -> isize;
 
@@ -39,6 +47,29 @@ unsafe extern "C" {
 /// Sets how many reads of this process may wait for the disk on threads of their own. Further ones block their workers.
 pub fn limit_disk_reads(threads: usize) {
     WAITING_MAX.store(threads, Relaxed);
+}
+
+/// Names the function that is told a user key and a number of blocks, whenever a cursor of this process has read blocks
+/// from files. Cursors that bypass the cache do not count. A second call changes nothing.
+pub fn watch_block_reads(watcher: fn(&[u8], u32)) {
+    WATCHER.get_or_init(|| watcher);
+}
+
+/// Grows by one with each block that this thread reads from a file.
+#[inline(always)]
+pub(crate) fn count() -> u32 {
+    READS.get()
+}
+
+/// Tells the watcher of blocks that were read for a key of the Mvcc space.
+#[cold]
+pub(crate) fn report(mut key: &[u8], blocks: u32) {
+    let mut user_key = Vec::new();
+    if let Some(watcher) = WATCHER.get()
+        && storage::keys::take_user_key(&mut key, &mut user_key).is_ok()
+    {
+        watcher(&user_key, blocks);
+    }
 }
 
 /// An environment that reads table files in this way.
@@ -56,6 +87,7 @@ pub(crate) fn raw_env() -> *mut librocksdb_sys::rocksdb_env_t {
 /// # Safety
 /// `buffer` has room for `len` bytes, and nothing else uses it during the call.
 unsafe extern "C" fn read(fd: c_int, offset: u64, buffer: *mut u8, len: usize) -> isize {
+    READS.set(count().wrapping_add(1));
     let mut request = Request { fd, offset, buffer, left: len };
     match request.run() {
         Ok(()) => (len - request.left) as isize,

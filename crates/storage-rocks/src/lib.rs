@@ -34,7 +34,7 @@ pub mod replacement;
 mod small_files;
 mod sorted_files;
 
-pub use disk_reads::limit_disk_reads;
+pub use disk_reads::{limit_disk_reads, watch_block_reads};
 pub use encryption::{Progress, Rotation, StoreKeys};
 pub use engine::{Durability, RocksEngine};
 pub use error::{KeyError, OpenError};

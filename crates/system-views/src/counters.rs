@@ -78,6 +78,14 @@ pub enum Counter {
     Since,
 }
 
+/// The number of counters is fixed by their released formats. So these take places that their objects have no other use for.
+impl Counter {
+    /// The blocks that were read from files for a table or an index.
+    pub const BLOCKS_READ: Counter = Counter::TempFiles;
+    /// The same for a database.
+    pub const DATABASE_BLOCKS_READ: Counter = Counter::Vacuums;
+}
+
 const COUNTERS: usize = Counter::Since as usize + 1;
 
 /// A value for each [`Counter`]. For a point in time, 0 means never.
@@ -159,6 +167,28 @@ impl CounterReport {
     /// How much a counter has grown since it had the value of `mark`.
     pub fn since(&self, id: DescriptorId, counter: Counter, mark: Counter) -> Datum {
         Datum::Int8(self.get(id, counter).saturating_sub(self.get(id, mark)).max(0))
+    }
+
+    /// `heap_blks_hit`: the scans of a table, and its rows that were read or written.
+    pub fn table_hits(&self, table: &TableDescriptor) -> i64 {
+        use Counter::{Deleted, Inserted, RowsFetched, RowsRead, Scans, Updated};
+        let fetched = table.indexes.iter().map(|index| self.get(index.oid, RowsFetched));
+        fetched.fold(self.sum(table.id, &[Scans, RowsRead, Inserted, Updated, Deleted]), i64::saturating_add)
+    }
+
+    /// `idx_blks_hit`: the searches of an index, and its entries that were read.
+    pub fn index_hits(&self, index: DescriptorId) -> i64 {
+        self.sum(index, &[Counter::Scans, Counter::RowsRead])
+    }
+
+    /// `blks_hit`: both for a whole database, and the look at the catalog of each session and transaction.
+    pub fn database_hits(&self, database: DescriptorId) -> i64 {
+        use Counter::{Commits, Deleted, Inserted, Rollbacks, RowsFetched, RowsRead, Scans, Sessions, Updated};
+        self.sum(database, &[Scans, RowsRead, RowsFetched, Inserted, Updated, Deleted, Sessions, Commits, Rollbacks])
+    }
+
+    fn sum(&self, id: DescriptorId, counters: &[Counter]) -> i64 {
+        counters.iter().map(|counter| self.get(id, *counter)).fold(0, i64::saturating_add)
     }
 
     /// The estimated number of a table's rows.

@@ -1,10 +1,11 @@
 //! pg_stat_* and pg_statio_*: the counters of tables, indexes and databases.
 //!
-//! Holdfast has no pages, no buffer pool and no write-ahead log of PostgreSQL's kind, so their counters are 0.
+//! Holdfast has no buffer pool of pages. Blocks are read from the files of the storage engine, and a hit is an access
+//! to a row or an index entry in memory. It has no write-ahead log of PostgreSQL's kind, so those counters are 0.
 
 use catalog::system_tables::postgresql_18::PG_STAT_CHECKPOINTER;
 use catalog::system_tables::statistics::*;
-use catalog::{TableDescriptor, system};
+use catalog::{DescriptorId, TableDescriptor, system};
 use datum::{Batch, Datum, Result, Type};
 
 use super::rows::{Rows, oid, shown_indexes, text};
@@ -59,7 +60,8 @@ const OF_MAINTENANCE: [(&str, Counter); 6] = [
 ];
 
 /// Those of pg_stat_database.
-const OF_DATABASES: [(&str, Counter); 17] = [
+const OF_DATABASES: [(&str, Counter); 18] = [
+    ("blks_read", Counter::DATABASE_BLOCKS_READ),
     ("xact_commit", Counter::Commits),
     ("xact_rollback", Counter::Rollbacks),
     ("tup_returned", Counter::RowsRead),
@@ -106,15 +108,22 @@ fn tables(
             ("relname", text(&table.name)),
         ];
         let shown = |(name, counter): (&'static str, Counter)| (name, counters.shown(table.id, counter));
+        // NULL for a table without indexes.
+        let of_indexes = |count: &dyn Fn(DescriptorId) -> i64| {
+            let each = shown_indexes(table).map(|index| count(index.oid));
+            each.reduce(i64::saturating_add).map_or(Datum::Null, Datum::Int8)
+        };
         if has_scans {
-            // NULL for a table without indexes.
-            let of_indexes = |counter| {
-                let each = shown_indexes(table).map(|index| counters.get(index.oid, counter));
-                each.reduce(i64::saturating_add).map_or(Datum::Null, Datum::Int8)
-            };
             row.extend(OF_TABLES.map(shown));
-            row.push(("idx_scan", of_indexes(Counter::Scans)));
-            row.push(("idx_tup_fetch", of_indexes(Counter::RowsFetched)));
+            row.push(("idx_scan", of_indexes(&|index| counters.get(index, Counter::Scans))));
+            row.push(("idx_tup_fetch", of_indexes(&|index| counters.get(index, Counter::RowsFetched))));
+        } else {
+            row.extend([
+                shown(("heap_blks_read", Counter::BLOCKS_READ)),
+                ("heap_blks_hit", Datum::Int8(counters.table_hits(table))),
+                ("idx_blks_read", of_indexes(&|index| counters.get(index, Counter::BLOCKS_READ))),
+                ("idx_blks_hit", of_indexes(&|index| counters.index_hits(index))),
+            ]);
         }
         if has_maintenance {
             let since = |counter, mark| counters.since(table.id, counter, mark);
@@ -153,6 +162,11 @@ fn indexes(
                     ("idx_tup_read", counters.shown(index.oid, Counter::RowsRead)),
                     ("idx_tup_fetch", counters.shown(index.oid, Counter::RowsFetched)),
                 ]);
+            } else {
+                row.extend([
+                    ("idx_blks_read", counters.shown(index.oid, Counter::BLOCKS_READ)),
+                    ("idx_blks_hit", Datum::Int8(counters.index_hits(index.oid))),
+                ]);
             }
             rows.push(row);
         }
@@ -182,6 +196,7 @@ fn databases(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("datid", oid(d.id)),
             ("datname", text(&d.name)),
             ("numbackends", Datum::Int4(i32::try_from(open).unwrap_or(i32::MAX))),
+            ("blks_hit", Datum::Int8(counters.database_hits(d.id))),
             ("blk_read_time", Datum::Float8(0.0)),
             ("blk_write_time", Datum::Float8(0.0)),
             ("stats_reset", Datum::TimestampTz(since.unwrap_or_else(|| ctx.session.node_started()))),

@@ -178,7 +178,6 @@ impl<'p> Increment<'p> {
         let rows = keys.len();
         cx.counters().scanned(ScanTarget::lookup(scan), rows as u64, rows as u64);
         cx.counters().changed(&scan.table, RowChange::Update(rows), rows);
-        cx.node.changes.add(scan.table.id, rows);
         cx.state.affected += rows as u64;
         Ok(true)
     }

@@ -287,7 +287,6 @@ impl RowWriter {
             return Box::pin(tree.insert(rows, cx)).await;
         }
         super::changed::require_same_layout(&self.layout.table, cx)?;
-        cx.node.changes.add(self.layout.table.id, rows.len());
         let mut puts: Vec<(Key, Bytes)> = Vec::with_capacity(rows.len());
         // The unique keys: the position of the index (`None`: the primary one), of the row, and in `puts`.
         let mut uniques: Vec<(Option<usize>, usize, usize)> = Vec::with_capacity(rows.len());
@@ -386,7 +385,6 @@ impl RowWriter {
         if let Some(tree) = &self.tree {
             return tree.delete(row, cx);
         }
-        cx.node.changes.add(self.layout.table.id, 1);
         self.delete_entries(row, cx)?;
         cx.counters().changed(&self.layout.table, RowChange::Delete, 1);
         Ok(())
@@ -394,9 +392,6 @@ impl RowWriter {
 
     /// [`RowWriter::delete`] for many rows.
     pub async fn delete_all(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
-        if self.tree.is_none() && !rows.is_empty() {
-            cx.node.changes.add(self.layout.table.id, rows.len());
-        }
         for row in rows {
             cx.waiting(|cx| match &self.tree {
                 Some(tree) => tree.delete(row, cx),
@@ -440,7 +435,6 @@ impl RowWriter {
         if !pairs.is_empty() {
             self.check_replica_identity(KeyedChange::Update, cx)?;
         }
-        cx.node.changes.add(self.layout.table.id, pairs.len());
         let mut deletes: Vec<Key> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::new();
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();

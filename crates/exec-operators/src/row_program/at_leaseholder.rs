@@ -62,7 +62,6 @@ impl RowProgram {
         if let Some(xmin) = cx.session().stored_xmin() {
             add_xmin(&mut update, writer.layout.primary_with_xmin.clone(), xmin);
         }
-        cx.node.changes.add(writer.table().id, 1);
         Ok(Some((key, update)))
     }
 }

@@ -19,8 +19,6 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_stat_clear_snapshot", |_| Ok(void())),
     function("pg_stat_force_next_flush", |_| Ok(void())),
     function("pg_stat_get_autovacuum_count", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_blocks_fetched", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_blocks_hit", |_| Ok(Datum::Int8(0))),
     function("pg_stat_get_dead_tuples", |_| Ok(Datum::Int8(0))),
     function("pg_stat_get_last_autovacuum_time", null),
     function("pg_tablespace_location", |_| Ok(Datum::text(""))),

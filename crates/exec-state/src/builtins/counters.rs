@@ -11,6 +11,8 @@ use crate::state::Measurement;
 pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_stat_get_numscans", pg_stat_get_numscans),
     function("pg_stat_get_live_tuples", pg_stat_get_live_tuples),
+    function("pg_stat_get_blocks_fetched", |call| blocks(call, true)),
+    function("pg_stat_get_blocks_hit", |call| blocks(call, false)),
     function("pg_stat_get_mod_since_analyze", |call| {
         since(call, Counter::Changes, Counter::ChangesAtAnalyze)
     }),
@@ -96,6 +98,18 @@ fn pg_stat_get_live_tuples(call: &Call<'_>) -> Result<Datum> {
         Some(table) => read(call, catalog.database.0, |report| report.live_rows(table, &catalog.snapshot)),
         None => Ok(Datum::Int8(0)),
     }
+}
+
+/// The hits of a table or an index, alone or with the blocks that were read for it.
+fn blocks(call: &Call<'_>, with_reads: bool) -> Result<Datum> {
+    let (catalog, id) = (&call.session.catalog, call.oid(0));
+    read(call, catalog.database.0, |report| {
+        let hits = match catalog.snapshot.table_by_id(id) {
+            Some(table) => report.table_hits(table),
+            None => report.index_hits(id),
+        };
+        Datum::Int8(hits.saturating_add(if with_reads { report.get(id, Counter::BLOCKS_READ) } else { 0 }))
+    })
 }
 
 fn pg_stat_get_db_numbackends(call: &Call<'_>) -> Result<Datum> {

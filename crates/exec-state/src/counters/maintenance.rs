@@ -1,6 +1,8 @@
-//! What ANALYZE, VACUUM and a reset note in the counters of a table.
+//! What ANALYZE, VACUUM and a reset note in the counters of a table, and which tables may need an analysis.
 
+use base::map::HashMap;
 use catalog::{DescriptorId, TableDescriptor};
+use datum::Result;
 use system_views::{Counter, CounterReport, Counts};
 
 use crate::node::Node;
@@ -13,6 +15,22 @@ pub enum Analysis {
 }
 
 impl Node {
+    /// The tables whose rows the sessions of this node have changed since the last call.
+    pub(crate) fn take_changed_tables(&self) -> Vec<DescriptorId> {
+        let changed = std::mem::take(&mut self.collected_totals().changed);
+        changed.into_keys().map(|(_, id)| DescriptorId(id)).collect()
+    }
+
+    /// The tables with changes since their last analysis, by what all nodes have saved.
+    pub(crate) async fn tables_with_saved_changes(&self) -> Result<Vec<DescriptorId>> {
+        let mut sums: HashMap<u32, Counts> = HashMap::default();
+        for entry in self.saved_counters(None).await? {
+            sums.entry(entry.id).or_default().add(&entry.counts);
+        }
+        sums.retain(|_, sum| sum[Counter::Changes] > sum[Counter::ChangesAtAnalyze]);
+        Ok(sums.into_keys().map(DescriptorId).collect())
+    }
+
     /// An analysis has found so many rows. `before` has the counters from the time of its snapshot.
     pub fn note_analysis(&self, table: &TableDescriptor, by: Analysis, rows: f64, before: &CounterReport) {
         let (runs, last) = match by {

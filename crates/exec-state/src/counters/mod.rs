@@ -12,6 +12,7 @@
 //!
 //! Counters are grouped by *scope*: the tables and indexes of one database, or all databases.
 
+mod blocks;
 mod maintenance;
 mod saved;
 mod session;
@@ -30,11 +31,16 @@ use system_views::{Counter, CounterReport, Counts};
 use crate::gateways::Gathered;
 use crate::node::Node;
 use crate::state::SessionShared;
+pub use blocks::note_blocks_read;
 pub use maintenance::Analysis;
 pub use session::{RowChange, SavedChanges, ScanTarget, SessionCounters};
 
 /// The scope of the counters of databases. Any other scope is the OID of a database.
 pub(crate) const DATABASES: u32 = 0;
+
+/// When a table has had so many changes in a round of the background analysis, and whenever their number has doubled,
+/// they are saved at once. So a crash loses at most half of them, for a few more writes in a minute.
+const URGENT_CHANGES: i64 = 1000;
 
 /// The counters of one node in one scope.
 #[derive(Serialize, Deserialize)]
@@ -77,7 +83,9 @@ struct Totals {
     counts: HashMap<(u32, u32), Counts>,
     /// Those that have changed since they were saved.
     unsaved: HashSet<(u32, u32)>,
-    /// A crash would make something look unused, or would falsify a number of rows.
+    /// How far [`Counter::Changes`] of each table has grown since [`Node::take_changed_tables`].
+    changed: HashMap<(u32, u32), i64>,
+    /// A crash would make something look unused, falsify a number of rows, or leave a table without its analysis.
     is_urgent: bool,
     /// What earlier runs of the node have saved has been added.
     is_loaded: bool,
@@ -90,15 +98,22 @@ impl Totals {
         self.is_urgent |= is_first_scan || more[Counter::RowsKnownAt] != 0;
         counts.add(more);
         self.unsaved.insert(key);
+        if more[Counter::Changes] > 0 {
+            let changes = self.changed.entry(key).or_default();
+            let doublings = |changes: i64| (changes / URGENT_CHANGES).checked_ilog2();
+            let before = doublings(*changes);
+            *changes = changes.saturating_add(more[Counter::Changes]);
+            self.is_urgent |= doublings(*changes) > before;
+        }
     }
 
     /// Takes over what a session has counted since the last time.
     fn collect(&mut self, session: &SessionShared, now: i64) {
-        use Counter::{Deleted, Inserted, RowsFetched, RowsRead, Updated};
+        use Counter::{Deleted, Inserted, RowsFetched, RowsRead, Scans, Updated};
         let (relations, mut database) = session.counters.take();
         (database[Counter::ActiveTime], database[Counter::IdleInTransactionTime]) = session.take_busy_times();
         for (id, counts) in &relations {
-            for counter in [RowsRead, RowsFetched, Inserted, Updated, Deleted] {
+            for counter in [Scans, RowsRead, RowsFetched, Inserted, Updated, Deleted] {
                 database[counter] += counts[counter];
             }
             self.add((session.database.0, id.0), counts);
@@ -116,7 +131,9 @@ impl Node {
     /// The totals, with all transactions that have ended.
     fn collected_totals(&self) -> parking_lot::MutexGuard<'_, Totals> {
         let (sessions, now) = (self.sessions(), self.now());
+        let blocks = blocks::take(&self.catalog.latest());
         let mut totals = self.totals.totals.lock();
+        blocks.iter().for_each(|(key, counts)| totals.add(*key, counts));
         sessions.iter().for_each(|session| totals.collect(session, now));
         totals
     }
@@ -236,5 +253,21 @@ impl Node {
             Some(gateways) => gateways.reset_counters(filters).await,
             None => Vec::new(),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_are_saved_at_once_whenever_they_have_doubled() {
+        let (mut totals, mut more) = (Totals::default(), Counts::default());
+        more[Counter::Changes] = URGENT_CHANGES / 2;
+        let is_urgent = |_: &u32| {
+            totals.add((1, 2), &more);
+            std::mem::take(&mut totals.is_urgent)
+        };
+        assert_eq!((1..=20).filter(is_urgent).collect::<Vec<u32>>(), [2, 4, 8, 16]);
     }
 }

@@ -107,6 +107,7 @@ impl Node {
                 for key @ (scope, id) in known {
                     if !in_use.contains(&id) {
                         totals.counts.remove(&key);
+                        totals.changed.remove(&key);
                         totals.unsaved.remove(&key);
                         writes.push((keys::counters(scope, me, id), None));
                     } else if is_allowed && totals.unsaved.remove(&key) {

@@ -101,6 +101,34 @@ async fn tables_with_many_changes_are_analyzed_in_the_background() {
 }
 
 #[tokio::test]
+async fn the_changes_of_all_nodes_and_of_earlier_runs_make_a_table_due() {
+    let world = World::new().await;
+    let others = [world.gateway(2, 1).await, world.gateway(3, 1).await];
+    let mut client = world.client().await;
+    client.rows("CREATE TABLE jobs (id int PRIMARY KEY); INSERT INTO jobs SELECT generate_series(1, 3000)").await;
+    client.rows("ANALYZE jobs").await;
+    // The table is due after 800 changes. These nodes do not ask each other, so they read what the others have saved.
+    for (node, last) in others.iter().zip([270, 540]) {
+        world.advance(Duration::from_secs(1));
+        world.client_of(node).await.rows(&format!("DELETE FROM jobs WHERE id <= {last}")).await;
+        node.save_counters().await.unwrap();
+    }
+    for (last, rows) in [(799, 3000.0), (800, 2200.0)] {
+        world.advance(Duration::from_secs(1));
+        client.rows(&format!("DELETE FROM jobs WHERE id <= {last}")).await;
+        world.node.analyze_changed_tables().await.unwrap();
+        assert_eq!(estimate(&mut client, "true").await, rows);
+    }
+
+    client.rows("DELETE FROM jobs WHERE id <= 1800").await;
+    world.node.save_counters().await.unwrap();
+    world.advance(Duration::from_secs(1));
+    let restarted = world.gateway(1, 2).await;
+    restarted.analyze_changed_tables().await.unwrap();
+    assert_eq!(estimate(&mut world.client_of(&restarted).await, "true").await, 1200.0);
+}
+
+#[tokio::test]
 async fn analyze_does_not_conflict_with_writes_to_the_table() {
     let world = World::new().await;
     let (mut client, mut writer) = (world.client().await, world.client().await);
