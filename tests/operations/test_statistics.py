@@ -69,7 +69,7 @@ def test_locks_and_waits_are_seen_across_nodes(urls):
                 with connect(url) as watcher:
                     eventually(lambda: column(watcher, f"SELECT pg_blocking_pids({waiting})") == [[holding]])
                     eventually(lambda: watcher.execute(pairs).fetchall() == [(waiting, holding, "t", True)])
-                    assert column(watcher, f"SELECT locktype FROM pg_locks WHERE pid = {holding} ORDER BY 1") == ["advisory", "relation", "tuple", "tuple"]
+                    assert column(watcher, f"SELECT locktype FROM pg_locks WHERE pid = {holding} ORDER BY 1") == ["advisory", "relation", "tuple", "tuple", "virtualxid"]
                     assert column(watcher, f"SELECT wait_event_type FROM pg_stat_activity WHERE pid = {waiting}") == ["Lock"]
         assert deleted.result().rowcount == 1
 

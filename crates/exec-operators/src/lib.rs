@@ -31,6 +31,7 @@ mod get_rows;
 mod groups;
 mod hash_join;
 mod held_error;
+mod history_filter;
 mod homes;
 pub mod index_check;
 pub mod kept_rows;

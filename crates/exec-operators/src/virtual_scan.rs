@@ -6,6 +6,7 @@ use catalog::system_tables::TableKeys;
 use catalog::{DescriptorId, SessionCatalog, TableDescriptor};
 use datum::Batch;
 use exec_state::error::out_of_memory;
+use exec_state::past_views::HistoryFilter;
 use exec_state::state::CatalogQuery;
 use exec_state::subscriptions::Caller;
 use exec_state::view_state;
@@ -89,6 +90,12 @@ impl Operator for VirtualScan<'_> {
             let (objects, mut report) = (keys.select(catalog), ClusterReport::default());
             for topic in topics {
                 view_state::gather(&session, *topic, &objects, &mut report).await?;
+            }
+            if let Some(mut filter) = HistoryFilter::of(self.table.id) {
+                if let Some(condition) = self.condition {
+                    super::history_filter::narrow(&mut filter, table.table, condition, cx);
+                }
+                report.history = filter.gather(&session).await?;
             }
             let batch = (table.rows)(&VirtualContext {
                 catalog,

@@ -15,7 +15,9 @@ use std::time::Duration;
 use base::Key;
 use base::map::HashMap;
 use base::version::Version;
-use catalog::{DescriptorId, RelationKind, SessionCatalog, Snapshot, TableDescriptor, TableLayout, encoding, keys};
+use catalog::{
+    DescriptorId, RelationKind, SessionCatalog, Snapshot, TableDescriptor, TableLayout, encoding, keys,
+};
 use datum::Result;
 use parking_lot::Mutex;
 use proto::BoxFuture;

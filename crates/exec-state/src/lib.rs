@@ -51,6 +51,7 @@ mod observer;
 mod older_definitions;
 mod open_writers;
 pub mod past;
+pub mod past_views;
 pub mod past_visibility;
 pub mod plan_pins;
 pub mod planted;

@@ -16,6 +16,7 @@ use system_views::{Lock, LockTarget};
 use crate::blocking::BusySession;
 use crate::gateways::Gathered;
 use crate::node::Node;
+use crate::state::SessionShared;
 
 /// What pg_locks shows of some nodes besides their sessions.
 #[derive(Default, Serialize, Deserialize)]
@@ -80,7 +81,16 @@ impl Node {
         tables.sort_by_key(|lock| lock.pid);
         let mut locks: Vec<Lock> = tables.iter().map(relation_lock).collect();
         for session in &sessions {
-            locks.extend(session.advisory_locks(since.get(&session.status.pid).copied()));
+            let status = &session.status;
+            locks.extend(session.advisory_locks(since.get(&status.pid).copied()));
+            locks.extend(status.xact_start.map(|_| Lock {
+                database: DescriptorId(status.database),
+                target: LockTarget::Transaction,
+                pid: status.pid,
+                mode: "ExclusiveLock",
+                granted: true,
+                waits_since: None,
+            }));
         }
 
         let pids: HashMap<TxnId, i32> =
@@ -103,6 +113,19 @@ impl Node {
             }));
         }
         Gathered { found: locks, missing }
+    }
+}
+
+/// The row of the query that reads pg_locks. Monitors take a view without it for a failure. Nobody can change a system
+/// table, so the query has all that this lock would give it.
+pub(crate) fn own_lock(session: &SessionShared) -> Lock {
+    Lock {
+        database: session.database,
+        target: LockTarget::Relation(DescriptorId(catalog::system_tables::pg_catalog::PG_LOCKS.oid)),
+        pid: session.pid,
+        mode: "AccessShareLock",
+        granted: true,
+        waits_since: None,
     }
 }
 

@@ -75,6 +75,10 @@ pub fn gather<'a>(
                 report.sessions = node.statuses().await;
                 node.add_remote_waits(&mut report.sessions, session.pid).await;
             }
+            Topic::QueryIds => {
+                let ids = report.sessions.iter().filter_map(|it| Some((it.pid, query_id(&it.query)?)));
+                report.query_ids = ids.collect();
+            }
             Topic::Locks => {
                 session.measure(Measurement::Locks).await?;
                 report.locks = session.measurements(|known| known.locks.clone());
@@ -137,6 +141,17 @@ pub fn gather<'a>(
         }
         Ok(())
     })
+}
+
+/// The fingerprint of a text in pg_stat_activity, if that is one whole statement. EXECUTE counts for another one.
+fn query_id(text: &str) -> Option<u64> {
+    if text.len() + char::MAX.len_utf8() > crate::QUERY_BYTES_MAX {
+        return None;
+    }
+    match sql::parse(text).ok()?.as_slice() {
+        [parsed] if parsed.kind() != sql::StatementKind::Execute => Some(parsed.fingerprint()),
+        _ => None,
+    }
 }
 
 fn sizes_of(objects: &Subset<'_>, database: DescriptorId) -> Vec<Measurement> {

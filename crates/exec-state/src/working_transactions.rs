@@ -35,7 +35,8 @@ impl Node {
             _ => false,
         };
         let working = sessions.iter().filter(|session| is_working(session));
-        let ages = working.map(|session| age(session.xact_start.unwrap_or(session.query_start)));
+        // A procedure that commits is older than its transaction.
+        let ages = working.map(|it| age(it.xact_start.unwrap_or(i64::MAX).min(it.query_start)));
         let oldest = ages.filter(|age| *age < AGE_MAX.get()).max()?;
         // The workers of a parallel dump import a snapshot that is a little older than their transactions.
         let margin = self.config.commit_max / 10;

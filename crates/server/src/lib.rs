@@ -39,7 +39,7 @@ pub use catalog::Compatibility;
 pub use clock::{ClockConfig, ClockReading, stored_bound};
 pub use cluster::Identity;
 pub use config::Config;
-pub use history::Config as HistoryConfig;
 pub use exec::counters::note_blocks_read;
+pub use history::Config as HistoryConfig;
 pub use node::{Identify, Listening, Node, StartError};
 pub use rpc::{Condition, Trouble};

@@ -72,9 +72,13 @@ fn parts(source: &str, tokens: &[Token], mut visit: impl FnMut(Part)) {
             }
             Tok::Punct(b'(' | b'[') => {
                 depth += 1;
-                let may_be_list =
-                    matches!((kw(before), token.tok), (K::IN, Tok::Punct(b'(')) | (K::ARRAY, Tok::Punct(b'[')));
-                if may_be_list && let Some(items @ [first, .., last]) = constant_list(source, &tokens[at + 1..]) {
+                let may_be_list = matches!(
+                    (kw(before), token.tok),
+                    (K::IN, Tok::Punct(b'(')) | (K::ARRAY, Tok::Punct(b'['))
+                );
+                if may_be_list
+                    && let Some(items @ [first, .., last]) = constant_list(source, &tokens[at + 1..])
+                {
                     visit(Part::Kept(*token));
                     visit(Part::List(first.pos, last.end));
                     list_end = at + 1 + items.len();
@@ -144,7 +148,9 @@ fn constant_list<'t>(source: &str, tokens: &'t [Token]) -> Option<&'t [Token]> {
 /// Skips a parameter or a constant with its sign and its type: `-1`, `$1::bigint`, `date '2020-01-01'`.
 fn after_constant<'t>(source: &str, tokens: &'t [Token]) -> Option<&'t [Token]> {
     let mut rest = match tokens {
-        [sign, Token { tok: Tok::Integer | Tok::Decimal, .. }, rest @ ..] if text(source, sign) == "-" => rest,
+        [sign, Token { tok: Tok::Integer | Tok::Decimal, .. }, rest @ ..] if text(source, sign) == "-" => {
+            rest
+        }
         [
             Token { tok: Tok::Word, kw: K::IDENT | K::TIME | K::TIMESTAMP | K::INTERVAL, .. },
             Token { tok: Tok::String, .. },
@@ -252,7 +258,10 @@ mod tests {
             ("SET LOCAL search_path TO a, 'b'", "SET LOCAL search_path TO $1"),
             ("CALL p(1, 'x')", "CALL p($1, $2)"),
             ("SELECT a IN ($2, -1, NULL), $1, 5", "SELECT a IN ($1 /*, ... */), $2, $3"),
-            ("SELECT ARRAY[1, 2], a IN (3), a IN (4, b)", "SELECT ARRAY[$1 /*, ... */], a IN ($2), a IN ($3, b)"),
+            (
+                "SELECT ARRAY[1, 2], a IN (3), a IN (4, b)",
+                "SELECT ARRAY[$1 /*, ... */], a IN ($2), a IN ($3, b)",
+            ),
             ("SELECT (a, b) IN (SELECT 'x', 'y')", "SELECT (a, b) IN (SELECT $1, $2)"),
         ] {
             assert_eq!(last(text).normalized(100), normal);
@@ -284,7 +293,10 @@ mod tests {
         let mut seen = std::collections::BTreeSet::new();
         for group in groups {
             let first = last(group[0]).fingerprint();
-            assert!(seen.insert(first) && group.iter().all(|it| last(it).fingerprint() == first), "{group:?}");
+            assert!(
+                seen.insert(first) && group.iter().all(|it| last(it).fingerprint() == first),
+                "{group:?}"
+            );
         }
     }
 

@@ -80,6 +80,8 @@ pub struct Parsed {
     pub is_cursor: bool,
     /// See [`Parser::recent_syntax`].
     pub recent_syntax: Option<&'static str>,
+    /// It is a query, and has a name of the form `holdfast_…_history`.
+    pub names_history: bool,
 }
 
 impl Parsed {
@@ -95,6 +97,7 @@ impl Parsed {
             fingerprint: OnceLock::new(),
             is_cursor: false,
             recent_syntax: None,
+            names_history: false,
             param_domains: Vec::new(),
         }
     }
@@ -222,12 +225,25 @@ fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {
         }
         let tokens = parser.toks.get(first..parser.i).unwrap_or_default();
         let fingerprint = fingerprint::fingerprint(text, tokens).into();
+        let names_history = matches!(statement, ast::Statement::Query(_))
+            && tokens.iter().any(|token| is_history_view(text, token));
         out.push(Parsed {
+            names_history,
             fingerprint,
             recent_syntax: parser.recent_syntax.take(),
             ..Parsed::new(statement, source.clone(), start, end, parser.max_param)
         });
     }
+}
+
+fn is_history_view(source: &str, token: &lexer::Token) -> bool {
+    let name = source.as_bytes().get(token.pos as usize..token.end as usize).unwrap_or_default();
+    let name = match name {
+        [b'"', name @ .., b'"'] => name,
+        name => name,
+    };
+    name.last_chunk::<8>().is_some_and(|end| end.eq_ignore_ascii_case(b"_history"))
+        && name.first_chunk::<9>().is_some_and(|start| start.eq_ignore_ascii_case(b"holdfast_"))
 }
 
 /// For each operator that is written as `OPERATOR(…)` or has another precedence than that: its position, and the bytes

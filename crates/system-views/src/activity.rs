@@ -38,6 +38,7 @@ fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
             let wait = session.wait.as_ref();
             let is_walsender = wait.is_some_and(|(_, event)| event == WALSENDER_WAIT.1);
             let query_start = (!session.query.is_empty()).then_some(session.query_start);
+            let query_id = ctx.report.query_ids.get(&session.pid).copied();
             row.extend([
                 ("client_addr", optional(address)),
                 ("client_port", Datum::Int4(port)),
@@ -48,6 +49,7 @@ fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("wait_event_type", optional(wait.map(|(kind, _)| kind.as_str()))),
                 ("wait_event", optional(wait.map(|(_, event)| event.as_str()))),
                 ("state", text(&session.state)),
+                ("query_id", query_id.map_or(Datum::Null, |id| Datum::Int8(id.cast_signed()))),
                 ("query", text(&session.query)),
                 ("backend_type", text(if is_walsender { "walsender" } else { "client backend" })),
             ]);

@@ -183,8 +183,13 @@ impl CounterReport {
 
     /// `blks_hit`: both for a whole database, and the look at the catalog of each session and transaction.
     pub fn database_hits(&self, database: DescriptorId) -> i64 {
-        use Counter::{Commits, Deleted, Inserted, Rollbacks, RowsFetched, RowsRead, Scans, Sessions, Updated};
-        self.sum(database, &[Scans, RowsRead, RowsFetched, Inserted, Updated, Deleted, Sessions, Commits, Rollbacks])
+        use Counter::{
+            Commits, Deleted, Inserted, Rollbacks, RowsFetched, RowsRead, Scans, Sessions, Updated,
+        };
+        self.sum(
+            database,
+            &[Scans, RowsRead, RowsFetched, Inserted, Updated, Deleted, Sessions, Commits, Rollbacks],
+        )
     }
 
     fn sum(&self, id: DescriptorId, counters: &[Counter]) -> i64 {

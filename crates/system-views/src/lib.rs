@@ -31,6 +31,7 @@ mod inheritance;
 mod key_values;
 mod legacy_objects;
 mod locks;
+mod past;
 mod policies;
 mod postgresql_18;
 mod prepared;
@@ -81,6 +82,7 @@ pub use functions::{CatalogCall, CatalogFunction, FUNCTIONS, named_object, type_
 pub use index_builds::IndexBuild;
 pub use key_values::KeyValues;
 pub use legacy_objects::{LegacyObject, legacy_objects};
+pub use past::history_kind;
 pub use procs::{function_name, functions_named};
 pub use review::is_review_view;
 pub use routine_text::{name as routine_name, signature as routine_signature};
@@ -136,14 +138,21 @@ impl VirtualTable {
             "pg_replication_slots" => &[Topic::Slots(SlotView::Slots)],
             "pg_stat_replication" => &[Topic::Slots(SlotView::Senders)],
             "pg_stat_replication_slots" => &[Topic::Slots(SlotView::Totals)],
-            "pg_stat_activity" if uses("wait_event_type") || uses("wait_event") => &[Topic::WaitingSessions],
-            "pg_stat_activity" | "pg_stat_gssapi" => &[Topic::Sessions],
+            "pg_stat_activity" => match (uses("wait_event_type") || uses("wait_event"), uses("query_id")) {
+                (true, true) => &[Topic::WaitingSessions, Topic::QueryIds],
+                (true, false) => &[Topic::WaitingSessions],
+                (false, true) => &[Topic::Sessions, Topic::QueryIds],
+                (false, false) => &[Topic::Sessions],
+            },
+            "pg_stat_gssapi" => &[Topic::Sessions],
             "pg_stat_progress_copy" => &[Topic::Copies],
             "pg_stat_progress_create_index" => &[Topic::IndexBuilds],
             "pg_stat_database" => &[Topic::Sessions, Topic::DatabaseCounters],
             "pg_stat_all_tables" | "pg_stat_user_tables" | "pg_stat_all_indexes" | "pg_stat_user_indexes" => {
                 &[Topic::RelationCounters]
             }
+            "pg_statio_all_tables" | "pg_statio_user_tables" => &[Topic::RelationCounters],
+            "pg_statio_all_indexes" | "pg_statio_user_indexes" => &[Topic::RelationCounters],
             "pg_stat_xact_all_tables" | "pg_stat_xact_user_tables" => &[Topic::TransactionCounters],
             "pg_stat_statements" | "pg_stat_statements_info" => &[Topic::Statements],
             "holdfast_multi_range_statements" => &[Topic::Statements],
@@ -185,6 +194,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     information_schema::TABLES,
     inheritance::TABLES,
     locks::TABLES,
+    past::TABLES,
     policies::TABLES,
     prepared::TABLES,
     procs::TABLES,

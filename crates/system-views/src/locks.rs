@@ -13,7 +13,15 @@ fn locks(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_LOCKS);
     let absent = ["relation", "page", "tuple", "transactionid", "classid", "objid", "objsubid"];
     for lock in ctx.report.locks.iter() {
+        // Virtual transactions have no number, so only the process id is shown.
+        let transaction = text(format!("{}/0", lock.pid));
         let target = match lock.target {
+            LockTarget::Transaction => [
+                ("locktype", text("virtualxid")),
+                ("virtualxid", transaction.clone()),
+                ("database", Datum::Null),
+                ("fastpath", Datum::Bool(true)),
+            ],
             LockTarget::Advisory(class, object, sub) => [
                 ("locktype", text("advisory")),
                 ("classid", Datum::Oid(class)),
@@ -35,10 +43,8 @@ fn locks(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ],
         };
         let nulls = absent.into_iter().map(|name| (name, Datum::Null));
-        rows.push(nulls.chain(target).chain([
-            ("database", oid(lock.database)),
-            // Virtual transactions have no number, so only the process id is shown.
-            ("virtualtransaction", text(format!("{}/0", lock.pid))),
+        rows.push(nulls.chain([("database", oid(lock.database))]).chain(target).chain([
+            ("virtualtransaction", transaction),
             ("pid", Datum::Int4(lock.pid)),
             ("mode", text(lock.mode)),
             ("granted", Datum::Bool(lock.granted)),

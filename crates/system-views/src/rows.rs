@@ -93,6 +93,11 @@ pub fn optional(value: Option<impl AsRef<str>>) -> Datum {
     value.map_or(Datum::Null, Datum::text)
 }
 
+/// A count as a bigint.
+pub fn int8(value: u64) -> Datum {
+    Datum::Int8(i64::try_from(value).unwrap_or(i64::MAX))
+}
+
 /// An OID value.
 pub fn oid(id: DescriptorId) -> Datum {
     Datum::Oid(id.0)

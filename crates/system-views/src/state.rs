@@ -123,6 +123,8 @@ pub enum LockTarget {
     Relation(DescriptorId),
     /// A row of a table. The locks of one row have the same number within one report.
     Row(DescriptorId, u32),
+    /// The transaction of the session itself.
+    Transaction,
 }
 
 /// What a table shows of all nodes.
@@ -132,6 +134,8 @@ pub enum Topic {
     Sessions,
     /// The sessions, with their waits for locks at other nodes.
     WaitingSessions,
+    /// The fingerprints of the statements of the sessions that were gathered before.
+    QueryIds,
     /// The locks.
     Locks,
     /// The progress of index builds.
@@ -174,6 +178,10 @@ pub enum SlotView {
 pub struct ClusterReport {
     /// The sessions.
     pub sessions: Vec<SessionStatus>,
+    /// The fingerprints of their statements, by process id.
+    pub query_ids: HashMap<i32, u64>,
+    /// The records of a view of the history, as the current user may see them. See [`crate::history_kind`].
+    pub history: Vec<(NodeId, history::Record)>,
     /// The locks.
     pub locks: Arc<Vec<Lock>>,
     /// The index builds.

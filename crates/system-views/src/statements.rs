@@ -7,7 +7,7 @@ use catalog::system_tables::statistics::{
 use catalog::{ColumnId, DescriptorId, system};
 use datum::{Batch, Datum, Result, Type};
 
-use super::rows::{Rows, optional, text};
+use super::rows::{Rows, int8, optional, text};
 use super::{StatementStatistics, VirtualContext, VirtualTable, virtual_table};
 
 /// The tables of this file.
@@ -36,10 +36,6 @@ pub fn is_multi_range_view(id: DescriptorId) -> bool {
 pub fn is_new_column(table: DescriptorId, column: ColumnId) -> bool {
     const RELEASED_JOB_COLUMNS: ColumnId = 9;
     table.0 == HOLDFAST_JOBS.oid && column > RELEASED_JOB_COLUMNS
-}
-
-fn int8(value: u64) -> Datum {
-    Datum::Int8(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
 fn statements(ctx: &VirtualContext<'_>) -> Result<Batch> {

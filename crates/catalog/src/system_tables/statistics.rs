@@ -11,10 +11,26 @@ system_tables! { PG_CATALOG:
     HOLDFAST_DEFINITIONS_TO_REVIEW = holdfast_definitions_to_review(12940) {
         kind Text, objid Oid, name Text, owner Name, reason Text, detail Text, choices_stored Bool,
     }
+    HOLDFAST_EVENT_HISTORY = holdfast_event_history(12974) {
+        recorded_at TimestampTz, node_id Int8, kind Text, detail Text, pid Int4, userid Oid, usename Name,
+        datname Name, application_name Text,
+    }
+    HOLDFAST_EXECUTION_HISTORY = holdfast_execution_history(12973) {
+        recorded_at TimestampTz, node_id Int8, pid Int4, userid Oid, usename Name, datname Name,
+        application_name Text, queryid Int8, planid Int8, query Text, plan Text, exec_time Float8,
+        sqlstate Text, retries Int8, lock_wait_time Float8, lock Text, blocker_pid Int4, blocker_usename Name,
+        blocker_application_name Text, blocker_state Text, blocker_xact_start TimestampTz, blocker_query Text,
+    }
     HOLDFAST_JOBS = holdfast_jobs(12903) {
         kind Text, description Text, state Text, progress Text, node_id Int8, pid Int4, usename Name,
         started TimestampTz, ended TimestampTz, job_id Int8, status Text, fraction_completed Float8,
         error Text, schedule_id Int8,
+    }
+    HOLDFAST_METRIC_HISTORY = holdfast_metric_history(12970) {
+        recorded_at TimestampTz, node_id Int8, interval_time Float8, statements Int8, errors Int8,
+        retries Int8, p50_exec_time Float8, p99_exec_time Float8, cpu_time Float8, cpus Float8,
+        memory_bytes Int8, disk_bytes Int8, disk_free_bytes Int8, disk_full Bool, sessions Int8,
+        active_sessions Int8, waiting_sessions Int8, oldest_xact_time Float8,
     }
     HOLDFAST_MULTI_RANGE_STATEMENTS = holdfast_multi_range_statements(12920) {
         userid Oid, dbid Oid, queryid Int8, query Text, calls Int8, multi_range_calls Int8,
@@ -24,6 +40,18 @@ system_tables! { PG_CATALOG:
         id Int8, label Text, schedule_status Text, next_run TimestampTz, state Text, recurrence Text,
         jobsrunning Int8, owner Text, created TimestampTz, command Text, restorable_until TimestampTz,
         moment Numeric,
+    }
+    HOLDFAST_SESSION_HISTORY = holdfast_session_history(12972) {
+        recorded_at TimestampTz, node_id Int8, pid Int4, userid Oid, usename Name, datname Name,
+        application_name Text, state Text, xact_start TimestampTz, query_start TimestampTz, queryid Int8,
+        query Text, wait_event_type Text, wait_event Text, lock Text, blocker_pid Int4, blocker_usename Name,
+        blocker_application_name Text, blocker_state Text, blocker_xact_start TimestampTz, blocker_query Text,
+    }
+    HOLDFAST_STATEMENT_HISTORY = holdfast_statement_history(12971) {
+        recorded_at TimestampTz, node_id Int8, interval_time Float8, userid Oid, usename Name, dbid Oid,
+        datname Name, queryid Int8, planid Int8, query Text, plan Text, calls Int8, errors Int8,
+        total_exec_time Float8, mean_exec_time Float8, max_exec_time Float8, rows Int8, rows_read Int8,
+        round_trips Int8, retries Int8, lock_wait_time Float8,
     }
     HOLDFAST_SUBSCRIPTIONS = holdfast_subscriptions(12910) {
         subid Oid, subname Name, datname Name, state Text, job_id Int8, node_id Int8,

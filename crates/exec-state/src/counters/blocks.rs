@@ -38,9 +38,10 @@ pub(super) fn take(catalog: &Snapshot) -> Vec<((u32, u32), Counts)> {
         let Some(table) = table.or_else(|| LazyCell::force(&moved).get(&storage).copied()) else { continue };
         let secondary = table.index(index).filter(|it| !catalog::layout::is_primary_index(table, it.id));
         let (database, relation) = (table.database.0, secondary.map_or(table.id, |it| it.oid).0);
-        for (key, counter) in
-            [((database, relation), Counter::BLOCKS_READ), ((DATABASES, database), Counter::DATABASE_BLOCKS_READ)]
-        {
+        for (key, counter) in [
+            ((database, relation), Counter::BLOCKS_READ),
+            ((DATABASES, database), Counter::DATABASE_BLOCKS_READ),
+        ] {
             let mut counts = Counts::default();
             counts[counter] = blocks;
             found.push((key, counts));

@@ -145,7 +145,8 @@ impl StatementSession {
                 self.measurements(|known| known.blockers = all.found);
             }
             Measurement::Locks => {
-                let all = node.cluster_locks(&self.catalog.snapshot).await;
+                let mut all = node.cluster_locks(&self.catalog.snapshot).await;
+                all.found.push(crate::locks::own_lock(&self.shared));
                 self.warn_of(&all.missing, "its locks may be missing");
                 self.measurements(|known| known.locks = Arc::new(all.found));
             }
@@ -231,7 +232,7 @@ impl StatementSession {
         warnings(missing, effect).for_each(|warning| self.shared.notice(Severity::Warning, warning));
     }
 
-    fn warn(&self, message: &str) {
+    pub(crate) fn warn(&self, message: &str) {
         self.shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
     }
 }

@@ -34,6 +34,8 @@ pub struct Activity {
     pub state_change: i64,
     /// When the transaction began, if there is one.
     pub xact_start: Option<i64>,
+    /// The statement has arrived outside of a transaction, and has not begun one yet.
+    pub precedes_transaction: bool,
     /// active, idle, idle in transaction, idle in transaction (aborted)
     pub state: &'static str,
     /// The statement waits for a stored job.
@@ -304,8 +306,19 @@ impl SessionShared {
         self.began.load(Ordering::Relaxed)
     }
 
-    pub fn set_began(&self, now: i64) {
-        self.began.store(now.max(self.began() + 1), Ordering::Relaxed);
+    /// A transaction begins. Returns its start: as in PostgreSQL, the arrival of its first statement.
+    pub fn begin_transaction(&self, now: impl FnOnce() -> i64) -> i64 {
+        let mut activity = self.activity.lock();
+        let start =
+            if std::mem::take(&mut activity.precedes_transaction) { activity.query_start } else { now() };
+        activity.xact_start = Some(start);
+        self.began.store(start.max(self.began() + 1), Ordering::Relaxed);
+        start
+    }
+
+    /// The session has no transaction any more, although its statement may go on.
+    pub fn forget_xact_start(&self) {
+        self.activity.lock().xact_start = None;
     }
 
     /// The id of the session's temporary schema. `None` until a transaction that made an object in it has committed.

@@ -810,6 +810,7 @@ impl Session {
             activity.query_start = now;
             activity.state_change = now;
             activity.state = "active";
+            activity.precedes_transaction = self.block == Block::None;
         });
     }
 
@@ -822,11 +823,14 @@ impl Session {
             TxnStatus::InTransaction => "idle in transaction",
             TxnStatus::Failed => "idle in transaction (aborted)",
         };
-        let start = (self.block != Block::None).then_some(self.began);
+        // A failed block without a savepoint holds nothing.
+        let has_ended = self.block == Block::None || (self.block == Block::Failed && self.tx.is_none());
+        let start = (!has_ended).then_some(self.began);
         self.shared.set_activity(|activity| {
             activity.state_change = now;
             activity.state = state;
             activity.xact_start = start;
+            activity.precedes_transaction = false;
         });
     }
 

@@ -64,7 +64,7 @@ impl Session {
             return self.bind_with_past_source(prepared, None).await;
         }
         let has_snapshot =
-            self.suspended.is_some() || !(prepared.reads_as_of() || self.tests_connection(prepared));
+            self.suspended.is_some() || !(prepared.reads_as_of() || self.may_lack_quorum(prepared));
         match has_snapshot {
             true => self.bind_here(prepared).await,
             false => Box::pin(self.bind_as_of(prepared)).await,
@@ -282,6 +282,9 @@ impl Session {
             if uses.tables.iter().any(|used| system_views::is_review_view(used.table)) {
                 let what = "a stored query of holdfast_definitions_to_review";
                 self.node.require_version(Version::RELEASE_0_5, what)?;
+            }
+            if uses.tables.iter().any(|used| system_views::history_kind(used.table).is_some()) {
+                self.node.require_version(Version::RELEASE_0_5, "a stored query of a view of the history")?;
             }
             if uses.tables.iter().any(names_new_column) {
                 sql_eval::expr::Session::note_new_feature(session, "columns of stored jobs in holdfast_jobs");

@@ -520,8 +520,7 @@ impl Session {
     pub(super) fn enter_block(&mut self) {
         if self.block == Block::None {
             self.block = Block::Implicit;
-            self.began = self.node.now();
-            self.shared.set_began(self.began);
+            self.began = self.shared.begin_transaction(|| self.node.now());
             let (read_only, follower) =
                 self.shared.change_settings(|s| (s.cached().read_only, s.cached().follower_reads));
             let follower = follower && !self.shared.is_logging_in();

@@ -294,7 +294,7 @@ async fn a_cancelled_wait_leaves_no_lock_request() {
         assert_eq!(code, "57014", "{sql}");
     }
     a.rows("COMMIT").await;
-    assert_eq!(c.one("SELECT count(*) FROM pg_locks").await, "0");
+    assert_eq!(c.one("SELECT count(*) FROM pg_locks WHERE pid <> pg_backend_pid()").await, "0");
     assert_eq!(b.one("SELECT v FROM t").await, "10");
 }
 

@@ -105,7 +105,9 @@ async fn the_changes_of_all_nodes_and_of_earlier_runs_make_a_table_due() {
     let world = World::new().await;
     let others = [world.gateway(2, 1).await, world.gateway(3, 1).await];
     let mut client = world.client().await;
-    client.rows("CREATE TABLE jobs (id int PRIMARY KEY); INSERT INTO jobs SELECT generate_series(1, 3000)").await;
+    client
+        .rows("CREATE TABLE jobs (id int PRIMARY KEY); INSERT INTO jobs SELECT generate_series(1, 3000)")
+        .await;
     client.rows("ANALYZE jobs").await;
     // The table is due after 800 changes. These nodes do not ask each other, so they read what the others have saved.
     for (node, last) in others.iter().zip([270, 540]) {

@@ -94,7 +94,7 @@ impl Session {
     pub(in crate::session) async fn place_portal(&mut self, mut portal: Portal) -> Result<()> {
         let Some(name) = portal.name.clone() else { return Ok(()) };
         let reads = portal.kind() == Some(StatementKind::Select) && !portal.prepared.reads_as_of();
-        if portal.logged && reads && self.block != Block::Failed && !self.tests_connection(&portal.prepared) {
+        if portal.logged && reads && self.block != Block::Failed && !self.may_lack_quorum(&portal.prepared) {
             // The portal reads the state of now, even if another statement writes before the portal runs.
             self.ensure_tx().await?;
             self.keep_snapshot(StatementKind::Select).await?;

@@ -153,6 +153,7 @@ impl Session {
         }
         self.leave_present(&format!("{what} {too_late}"))?;
         self.shared.table_locks.end_transaction();
+        self.shared.forget_xact_start();
         Ok(())
     }
 

@@ -1,7 +1,6 @@
 //! The statements that a session runs itself, without a plan of operators or around one.
 
 pub(super) mod backup_names;
-pub(super) mod connection_test;
 pub(super) mod cursor;
 mod cursor_positions;
 pub(super) mod explain;
@@ -17,3 +16,4 @@ pub(super) mod refresh;
 pub(super) mod single_row;
 pub(super) mod subscriptions;
 pub(super) mod utility;
+pub(super) mod without_quorum;

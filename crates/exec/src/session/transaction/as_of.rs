@@ -154,8 +154,8 @@ impl Session {
             self.suspend_tx(*tx);
             return Ok(());
         }
-        if matches!(portal.progress, Progress::New) && self.tests_connection(&portal.prepared) {
-            return self.enter_connection_test().await;
+        if matches!(portal.progress, Progress::New) && self.may_lack_quorum(&portal.prepared) {
+            return self.enter_without_quorum(&portal.prepared).await;
         }
         if !matches!(portal.progress, Progress::New) || !portal.prepared.reads_as_of() {
             return Ok(());
@@ -184,8 +184,8 @@ impl Session {
     /// Before a statement is bound without running: gives it a transaction at its time, if that is known already.
     /// [`Session::leave_as_of`] ends it.
     pub(in crate::session) async fn enter_as_of_to_bind(&mut self, prepared: &Prepared) -> Result<()> {
-        if self.tests_connection(prepared) {
-            return self.enter_connection_test().await;
+        if self.may_lack_quorum(prepared) {
+            return self.enter_without_quorum(prepared).await;
         }
         match self.block {
             Block::None | Block::Implicit => self.enter_as_of_if_known(prepared).await,

@@ -235,6 +235,7 @@ impl Session {
         self.writing.clear();
         self.end_listening(committed);
         self.shared.end_frame(committed);
+        self.shared.forget_xact_start();
         self.observer.end_transaction();
         self.end_portals(committed);
     }

@@ -1,0 +1,70 @@
+//! Gathers the rows of the views `holdfast_…_history`.
+
+use std::ops::RangeInclusive;
+
+use base::NodeId;
+use catalog::access::Privileges;
+use catalog::system_tables::statistics::{PG_STAT_ACTIVITY, PG_STAT_STATEMENTS};
+use catalog::{DescriptorId, system};
+use datum::Result;
+use history::{Kind, Query, Record};
+use proto::BoxFuture;
+
+use crate::past_visibility::visible;
+use crate::state::StatementSession;
+
+/// A scan of a view has at most so many records, because they all are in memory at once.
+const RECORDS_MAX: usize = 100_000;
+
+/// The records that a scan of a view can use.
+pub struct HistoryFilter {
+    /// Their kind.
+    pub kind: Kind,
+    /// Their moments.
+    pub times: RangeInclusive<i64>,
+    /// The fingerprint of their statement.
+    pub query_id: Option<u64>,
+}
+
+impl HistoryFilter {
+    /// All records of a table, if it is a view of the history.
+    pub fn of(table: DescriptorId) -> Option<HistoryFilter> {
+        let kind = system_views::history_kind(table)?;
+        Some(HistoryFilter { kind, times: i64::MIN..=i64::MAX, query_id: None })
+    }
+
+    /// Those of all nodes, as the current user may see them. Warns of what is missing.
+    ///
+    /// # Errors
+    /// 42501 if the user may not read the view that shows the same of the present.
+    pub fn gather(self, session: &StatementSession) -> BoxFuture<'_, Result<Vec<(NodeId, Record)>>> {
+        Box::pin(async move {
+            let HistoryFilter { kind, times, query_id } = self;
+            let present = match kind {
+                Kind::Metrics => None,
+                Kind::Statement => Some(PG_STAT_STATEMENTS.oid),
+                Kind::Session | Kind::Execution | Kind::Event => Some(PG_STAT_ACTIVITY.oid),
+            };
+            if let Some(view) = present {
+                session.rights.require(DescriptorId(view), Privileges::SELECT)?;
+            }
+            if times.is_empty() {
+                return Ok(Vec::new());
+            }
+            let (from, to) = times.into_inner();
+            let all = session.node.history(Query { kind, from, to, query_id, limit: RECORDS_MAX + 1 }).await;
+            session.warn_of(&all.missing, "its history is missing, or a part of it");
+            let excess = all.found.len().saturating_sub(RECORDS_MAX);
+            if excess > 0 {
+                session
+                    .warn("the history is cut to its newest records: ask for a shorter span of recorded_at");
+            }
+            let has_role = |role: u32| session.rights.user.has_role(DescriptorId(role));
+            let sees_all = has_role(system::READ_ALL_STATS.0);
+            let newest = all.found.into_iter().skip(excess);
+            Ok(newest
+                .filter_map(|(node, record)| Some((node, visible(record, sees_all, &has_role)?)))
+                .collect())
+        })
+    }
+}
