@@ -4,8 +4,10 @@
 //! left row followed by the right row). A correlated subquery is an [`Apply`](PlanKind::Apply): it puts columns of its
 //! input row into registers, runs the inner plan (whose expressions read `Expr::Register`), and appends the result.
 
+mod identity;
 mod key_search;
 mod pace;
+mod pin;
 mod regions;
 mod shards;
 mod way_out;
@@ -20,8 +22,10 @@ use sql_eval::aggregate::AggregateCall;
 pub use sql_eval::window::{FrameExclude, FrameUnit, WindowCall, WindowFunctionKind};
 pub use sql_parser::clause::{LockWaitPolicy, RowLock};
 
+pub(crate) use self::identity::{index_signature, indexes_like, path_signature, plan_id, signatures_searched};
 pub use self::key_search::{KeySearch, KeySource};
 pub use self::pace::Pace;
+pub use self::pin::{Pin, PinnedRead, Pinning};
 pub(crate) use self::shards::plain_distribution_column;
 pub use self::shards::{ANSWER_TO_TABLES, STAGE_ROWS_MIN, fixed_values, is_sent_to_shards, shards_searched};
 pub use self::way_out::{EarlyEnd, WayOut};
@@ -52,6 +56,13 @@ pub struct Query {
     pub partitions: Choice,
     /// See [`Query::is_outline`].
     pub(crate) outline: Option<Arc<crate::optimize::Outline>>,
+    /// Set if its statement has a pinned plan.
+    pub pinning: Option<Pinning>,
+    /// See [`Query::id`].
+    pub(crate) id: u64,
+    /// This and `decisions` are for [`Query::to_pin`].
+    pub(crate) settings: datum::PlannerSettings,
+    pub(crate) decisions: crate::optimize::Log,
 }
 
 impl Query {
@@ -109,6 +120,8 @@ pub struct Plan {
     pub is_repeatable: bool,
     /// It is the `Append` of a table's partitions, and an outer row gives their whole key.
     pub partition_key: Option<Arc<PartitionLookup>>,
+    /// It is the `Append` of a table's partitions or children, and this input reads the largest one.
+    pub(crate) largest_member: Option<u32>,
 }
 
 /// Tells which inputs of an `Append` can have rows.
@@ -152,11 +165,16 @@ impl Plan {
 
     /// The plans whose rows it reads.
     pub fn inputs(&self) -> Vec<&Plan> {
+        let mut all = Vec::new();
+        self.visit_inputs(&mut |input| all.push(input));
+        all
+    }
+
+    /// The same without an allocation.
+    fn visit_inputs<'p>(&'p self, visit: &mut dyn FnMut(&'p Plan)) {
         use PlanKind::*;
         match &self.kind {
-            Values(_) | Scan(_) | VirtualScan(..) | FunctionScan { .. } | WorkScan(_) | CteScan(_) => {
-                Vec::new()
-            }
+            Values(_) | Scan(_) | VirtualScan(..) | FunctionScan { .. } | WorkScan(_) | CteScan(_) => {}
             Filter { input, .. }
             | Project { input, .. }
             | ProjectSet { input, .. }
@@ -172,16 +190,19 @@ impl Plan {
             | Update { input, .. }
             | Merge { input, .. }
             | Delete { input, .. }
-            | LookupJoin { left: input, .. } => vec![input],
-            NestedLoopJoin { left, right, .. } | HashJoin { left, right, .. } | SetOp { left, right, .. } => {
-                vec![left, right]
+            | LookupJoin { left: input, .. } => visit(input),
+            NestedLoopJoin { left, right, .. }
+            | HashJoin { left, right, .. }
+            | SetOp { left, right, .. }
+            | Apply { input: left, inner: right, .. }
+            | Recursive { start: left, step: right, .. } => {
+                visit(left);
+                visit(right);
             }
-            Apply { input, inner, .. } => vec![input, inner],
             // The other plan reads the same tables, and seldom runs.
-            PlanKind::WayOut(plans) => vec![&plans.early],
-            Append(plans) => plans.iter().collect(),
-            Recursive { start, step, .. } => vec![start, step],
-            With { ctes, input } => ctes.iter().map(|(_, cte)| &cte.plan).chain([&**input]).collect(),
+            PlanKind::WayOut(plans) => visit(&plans.early),
+            Append(plans) => plans.iter().for_each(visit),
+            With { ctes, input } => ctes.iter().map(|(_, cte)| &cte.plan).chain([&**input]).for_each(visit),
         }
     }
 }
@@ -264,6 +285,17 @@ pub struct Scan {
     pub early_end: Option<EarlyEnd>,
     /// That of its node.
     pub pace: Pace,
+    /// What the statement names. For a partition or a child, that is a table above it.
+    pub relation: Relation,
+}
+
+/// One use of a table in a statement.
+#[derive(Clone, Copy, Debug)]
+pub struct Relation {
+    /// The table.
+    pub table: DescriptorId,
+    /// It tells the uses of one table apart.
+    pub occurrence: u32,
 }
 
 /// How an Apply uses its inner rows.

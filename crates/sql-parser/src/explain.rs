@@ -52,7 +52,7 @@ impl Parser<'_> {
             | Statement::Unsupported(_) => {}
             _ => return Err(self.error_at(t)),
         }
-        Ok(Statement::Explain(Explain { options, statement: Box::new(statement) }))
+        Ok(Statement::Explain(Explain { options, statement: Box::new(statement), statement_pos: t.pos }))
     }
 }
 

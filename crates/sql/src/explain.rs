@@ -109,7 +109,7 @@ pub fn render_with(
     let mut root = shape::query(query, explain.verbose);
     root.properties.extend(property.map(|(name, text)| (name, Value::Text(text))));
     let out = Output { explain, actual, analyzed: whole.is_some() };
-    let summary = summary::entries(explain, whole, serialized);
+    let summary = summary::entries(query, explain, whole, serialized);
     let write = match explain.format {
         ExplainFormat::Text => {
             let mut lines = Vec::new();

@@ -50,6 +50,7 @@ pub use crate::bind::index_key_name;
 pub use crate::bind::literals::InferredParam;
 pub use crate::bind::messages::MESSAGE_FUNCTIONS;
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
+pub use crate::bind::plan_pins::{PIN_FUNCTIONS, PIN_PLAN, UNPIN_PLAN};
 pub use crate::bind::replication::{
     CURRENT_LSN, PUBLISHER_CALL, REPLICATION_FUNCTIONS, REPLICATION_SET_FUNCTIONS,
 };
@@ -100,8 +101,10 @@ pub const SESSION_FUNCTIONS: &[&str] = &[
     CURRENT_OF,
     IDENTITY_NEXTVAL,
     MAY_RESET_STATEMENTS,
+    PIN_PLAN,
     PUBLISHER_CALL,
     RESET_STATEMENTS,
+    UNPIN_PLAN,
 ];
 
 /// What binding depends on besides text and catalog.
@@ -168,7 +171,14 @@ impl ExecuteArgs {
 
 /// The fingerprint of the shape of a plan. It is the same at each node, and has no constants, costs or estimates.
 pub fn plan_id(query: &plan::Query) -> u64 {
-    query.nodes().len() as u64
+    query.id()
+}
+
+/// The fingerprint by which a statement finds its pinned plan: its own, or for EXPLAIN that of what it explains.
+pub fn pinned_fingerprint(parsed: &Parsed) -> u64 {
+    let parse::ast::Statement::Explain(explain) = &*parsed.statement else { return parsed.fingerprint() };
+    let start = explain.statement_pos as usize;
+    Parsed::new((*explain.statement).clone(), parsed.source.clone(), start, parsed.end, 0).fingerprint()
 }
 
 /// Parses, binds and optimises the text of one statement.

@@ -54,6 +54,8 @@ pub struct BoundQuery {
     pub special_indexes: Vec<SpecialIndex>,
     pub writes: bool,
     pub bind_stored: BindStored,
+    /// The plan that it gets, if that is possible.
+    pub pin: Option<std::sync::Arc<crate::plan::Pin>>,
 }
 
 /// Functions that bind the expressions which a descriptor stores as text. Columns are positions in the table's row.

@@ -16,7 +16,7 @@ use super::special_indexes::SpecialIndexes;
 use super::{Planner, inverted};
 use crate::logical::{ColId, expr_cols, strip, volatile};
 use crate::plan::{
-    EarlyEnd, KeyBounds, STAGE_ROWS_MIN, SortKey, fixed_values, plain_distribution_column, shards_searched,
+    EarlyEnd, KeyBounds, STAGE_ROWS_MIN, SortKey, fixed_values, path_signature, plain_distribution_column, shards_searched,
 };
 
 /// Cost of a seek in an index, in rows scanned.
@@ -77,6 +77,10 @@ impl Path {
             sort: wanted.sort_cost(planner, 0, rows),
         }
     }
+
+    pub(super) fn signature(&self, table: &TableDescriptor) -> u64 {
+        path_signature(table, self.index, &self.bounds, self.sorted > 0)
+    }
 }
 
 /// What is asked of the scan of a table.
@@ -92,6 +96,8 @@ pub(super) struct ScanRequest<'a> {
     pub(super) order: &'a [SortKey],
     /// About so many of the first rows are read.
     pub(super) rows: Option<f64>,
+    /// A pin allows only these indexes.
+    pub(super) only: Option<&'a [IndexId]>,
 }
 
 impl ScanRequest<'_> {
@@ -143,7 +149,8 @@ impl ScanRequest<'_> {
             .table
             .indexes
             .iter()
-            .filter(|index| index.state == IndexState::Public && !index.is_outdated());
+            .filter(|index| index.state == IndexState::Public && !index.is_outdated())
+            .filter(|index| self.only.is_none_or(|only| only.contains(&index.id)));
         public.filter_map(|index| Some((index, self.special.serves(index, self.conds)?)))
     }
 }
@@ -171,6 +178,22 @@ pub(super) fn choose(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Path {
 pub(super) fn choose_ordered(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Path {
     cheapest(planner, wanted, ordered_paths(planner, wanted).into_iter())
         .unwrap_or_else(|| whole_table(planner, wanted))
+}
+
+/// The cheapest path that has this [signature](Path::signature).
+pub(super) fn with_signature(planner: &Planner<'_>, wanted: &ScanRequest<'_>, signature: u64) -> Option<Path> {
+    let (sargs, unions) = (sargs::of(wanted, wanted.conds, 0), Union::all(wanted));
+    let searched = inverted::searches(planner, wanted);
+    let mut paths: Vec<Path> = searched.iter().map(|search| search.path(planner, wanted)).collect();
+    for (index, enforced) in wanted.indexes().filter(|(index, _)| index.is_ordered()) {
+        // The ORs that bound it: none, one, or all.
+        for some in [&unions[..0], &unions[..]].into_iter().chain(unions.chunks(1)) {
+            paths.extend(path(planner, wanted, index, &sargs, some, enforced.clone()));
+        }
+    }
+    let fits = |path: &Path| path.signature(wanted.table) == signature;
+    let found = paths.into_iter().filter(fits).min_by(|a, b| (a.cost + a.sort).total_cmp(&(b.cost + b.sort)));
+    found.or_else(|| Some(whole_table(planner, wanted)).filter(fits))
 }
 
 /// The paths through ordered indexes. The first is that of the primary index, if it has one.
@@ -284,7 +307,8 @@ fn path(
         {
             let found = narrowing.iter().map(|conds| rows_with(conds)).sum::<f64>().min(matched);
             let is_deeper = parts.depth() > ranges.depth() && parts.bounds.len() <= FEW_PARTS;
-            if is_deeper || SEEK * seeks(&parts) + found < SEEK * seeks(&ranges) + matched {
+            let is_cheaper = SEEK * seeks(&parts) + found < SEEK * seeks(&ranges) + matched;
+            if is_deeper || is_cheaper || planner.decisions.is_pinned() {
                 parts.used.append(&mut ranges.used);
                 (ranges, matched) = (parts, found);
             }
@@ -367,6 +391,7 @@ fn leaves_shards(
 ) -> bool {
     let table = wanted.table;
     planner.combines_rows
+        && !planner.decisions.is_pinned()
         && table.sharding.is_some()
         && table.shard_key(index).is_none()
         && planner.settings.seqscan

@@ -10,6 +10,7 @@ use datum::Result;
 use sql_eval::Expr;
 
 use super::access::{self, ScanRequest};
+use super::decisions::Topic;
 use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use crate::logical::{Rel, conjuncts, is_leakproof, volatile};
@@ -19,16 +20,18 @@ use crate::plan::PlanKind;
 const SCANS_MAX: usize = 16;
 
 impl Lowering<'_, '_> {
-    /// Scans for the branches of an OR in `conds`, in no order, if they cost less than `cost`. `request` has no order.
+    /// Scans for the branches of an OR at a position that `is_allowed`, in no order, if they cost less than `cost_max`.
+    /// `request` has no order.
     pub(super) fn alternatives(
         &mut self,
         scan: &Rel,
-        conds: &[Expr],
         wanted: &ScanRequest<'_>,
         needed: &ColumnSet,
         request: Request<'_>,
-        cost: f64,
+        is_allowed: &dyn Fn(usize) -> bool,
+        cost_max: Option<f64>,
     ) -> Result<Option<Subplan>> {
+        let conds = wanted.conds;
         // A volatile condition may be a policy, which must stay before the others.
         if self.planner.has_barriers
             && conds.iter().any(volatile)
@@ -38,7 +41,7 @@ impl Lowering<'_, '_> {
         }
         for (at, cond) in conds.iter().enumerate() {
             let Expr::Or(branches) = cond else { continue };
-            if branches.len() > SCANS_MAX || volatile(cond) {
+            if !is_allowed(at) || branches.len() > SCANS_MAX || volatile(cond) {
                 continue;
             }
             let others = || conds.iter().enumerate().filter(|(i, _)| *i != at).map(|(_, c)| c.clone());
@@ -59,9 +62,10 @@ impl Lowering<'_, '_> {
                 );
                 if path.used.is_empty() { f64::INFINITY } else { path.cost }
             });
-            if costs.sum::<f64>() >= cost {
+            if cost_max.is_some_and(|cost_max| costs.sum::<f64>() >= cost_max) {
                 continue;
             }
+            self.planner.decisions.note(Topic::Branches, at as u64 + 1);
             let mut plans = Vec::with_capacity(scans.len());
             let mut cols = Vec::new();
             for conds in &scans {

@@ -8,6 +8,7 @@ use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::Planner;
+use super::decisions::Topic;
 use super::equalities::sides;
 use super::sargs::narrow;
 use super::tree_scan::scan_and_filter;
@@ -41,7 +42,7 @@ impl Planner<'_> {
     /// Whether the shards will probably compute a window with this PARTITION BY.
     pub(super) fn has_window_in_shards(&self, rows: &Rel, keys: &[Expr]) -> bool {
         self.is_by_shard(rows, keys)
-            && self.rows(rows) >= f64::from(STAGE_ROWS_MIN.get())
+            && self.decisions.decide(Topic::AtLeaseholders, || self.rows(rows) >= f64::from(STAGE_ROWS_MIN.get()))
             && self.has_stages()
     }
 

@@ -58,10 +58,14 @@ fn has_few_rows_for_all_values(scan: &Scan, known: usize, catalog: &dyn CatalogV
 }
 
 impl Query {
-    /// Keeps the template if the plan is expensive, or may be.
+    /// Keeps the template if the plan is expensive, or may be. A pinned plan serves all values. One that is not
+    /// possible for parameters may be so for their values.
     pub(super) fn with_template(mut self, template: Option<BoundQuery>) -> Query {
-        self.template =
-            template.filter(|_| self.cost() >= COST_MIN || self.hopes_for_early_rows()).map(Arc::new);
+        let is_needed = |_: &BoundQuery| match &self.pinning {
+            Some(pinning) => !pinning.is_followed,
+            None => self.cost() >= COST_MIN || self.hopes_for_early_rows(),
+        };
+        self.template = template.filter(is_needed).map(Arc::new);
         self
     }
 

@@ -10,6 +10,7 @@ use sql_parser::stack::with_stack;
 
 use super::Planner;
 use super::cardinality::parts;
+use super::decisions::Topic;
 use super::equalities::sides;
 use super::failures::subquery_can_fail;
 use super::lower_order::keys_below;
@@ -56,7 +57,8 @@ pub(super) fn below_join(
     }
     let runs =
         planner.estimate_where(source, parts(others.iter().filter(|cond| own.has_all(cond))), &[]).rows;
-    if !is_product && planner.estimate_where(input, parts(others), &[]).rows < FAN_OUT_MIN * runs {
+    let fans_out = || planner.estimate_where(input, parts(others), &[]).rows >= FAN_OUT_MIN * runs;
+    if !is_product && !planner.decisions.decide(Topic::EarlySubquery, fans_out) {
         return None;
     }
     let moved = Rel::Apply { input: Box::new(source.clone()), inner: Box::new(inner.clone()), kind };

@@ -11,6 +11,7 @@ use sql_eval::Expr;
 use sql_eval::function::Comparison;
 
 use super::cardinality::parts;
+use super::decisions::Topic;
 use super::estimate::sort_cost;
 use super::rewrite::Columns;
 use super::tree_scan::scan_and_filter;
@@ -67,7 +68,8 @@ pub(super) fn reduced(planner: &Planner<'_>, rel: &Rel) -> Option<Rel> {
         _ => return None,
     };
     let rows = planner.rows(right);
-    if planner.rows(left) * planner.ties(rows, &keys) <= PAIRS_MAX.max(SORTS_MAX * sort_cost(rows)) {
+    let pairs = planner.rows(left) * planner.ties(rows, &keys);
+    if !planner.decisions.decide(Topic::GroupExtremes, || pairs > PAIRS_MAX.max(SORTS_MAX * sort_cost(rows))) {
         return None;
     }
     let mut group: Vec<Expr> = keys.iter().map(|key| key.expr.clone()).collect();

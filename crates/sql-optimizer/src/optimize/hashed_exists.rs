@@ -13,6 +13,7 @@ use sql_eval::function::Comparison;
 
 use super::Planner;
 use super::cardinality::parts;
+use super::decisions::Topic;
 use super::failures::{can_fail, tree_can_fail};
 use super::rewrite::Columns;
 use super::subquery::decorrelated;
@@ -38,11 +39,12 @@ pub(super) fn as_in(
         Rel::Virtual { table, .. } => TableKeys::of(table.id).is_none(),
         other => matches!(other, Rel::CteScan { .. }),
     };
+    let runs_often = || planner.estimate_where(input, parts(conds), &[]).rows >= RUNS_MIN;
     if !inner.any(&is_read_whole)
         || inner.any(&|node| matches!(node, Rel::Scan { .. } | Rel::Join { .. }))
         || varies(inner)
         || planner.acts(inner)
-        || planner.estimate_where(input, parts(conds), &[]).rows < RUNS_MIN
+        || !planner.decisions.decide(Topic::HashedExists, runs_often)
     {
         return None;
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{IndexKeyKind, IndexState, TableDescriptor, layout};
+use catalog::{IndexId, IndexKeyKind, IndexState, TableDescriptor, layout};
 use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
@@ -14,7 +14,7 @@ use super::sargs::narrow;
 use super::special_indexes::SpecialIndexes;
 use super::tree_scan::scan_and_filter;
 use crate::logical::{ColId, Rel, split_and};
-use crate::plan::{ANSWER_TO_TABLES, JoinKind};
+use crate::plan::{ANSWER_TO_TABLES, JoinKind, index_signature};
 
 /// A row is put into a hash table.
 const BUILD: f64 = 1.5;
@@ -97,6 +97,8 @@ pub(super) struct TableUse {
     /// Positions of columns.
     pub(super) needed: Vec<usize>,
     pub(super) special: Arc<SpecialIndexes>,
+    /// See [`ScanRequest::only`].
+    pub(super) only: Option<Vec<IndexId>>,
 }
 
 impl TableUse {
@@ -114,6 +116,7 @@ impl TableUse {
             needed: &self.needed,
             order: &[],
             rows: None,
+            only: self.only.as_deref(),
         }
     }
 }
@@ -131,6 +134,14 @@ pub(super) struct Lookup<'r> {
 }
 
 impl Lookup<'_> {
+    /// The signature of its index.
+    pub(super) fn signature(&self) -> u64 {
+        match self.scan {
+            Rel::Scan { table, .. } => index_signature(table, self.path.index),
+            _ => 0,
+        }
+    }
+
     /// Whether it reads rows that do not match.
     pub(super) fn has_filter(&self) -> bool {
         !(0..self.conds.len()).all(|at| self.path.enforced.contains(&at))
@@ -203,19 +214,27 @@ impl Planner<'_> {
             false => self.nested_loops(probe, build, rows),
         };
         let straight = join(left, right, kind == JoinKind::Full);
-        let turned = match kind {
-            JoinKind::Inner => Some(join(right, left, false)),
-            // Under READ COMMITTED, a changed row of the left side can only be checked again if it probes.
-            JoinKind::Left | JoinKind::Semi | JoinKind::Anti if is_hashed && !self.writes => {
+        let turned = self.may_turn(kind, is_hashed).then(|| match kind {
+            JoinKind::Inner => join(right, left, false),
+            _ => {
                 let turned = join(right, left, true);
-                Some(Input { cost: turned.cost + TURN, ..turned })
+                Input { cost: turned.cost + TURN, ..turned }
             }
-            _ => None,
-        };
+        });
         // Rounding must not decide between equal inputs.
         match turned.filter(|turned| turned.cost + 0.01 < straight.cost) {
             Some(output) => Pairing { output, is_hashed, is_turned: true },
             None => Pairing { output: straight, is_hashed, is_turned: false },
+        }
+    }
+
+    /// Whether the left input may be the one that is kept in memory.
+    pub(super) fn may_turn(&self, kind: JoinKind, is_hashed: bool) -> bool {
+        match kind {
+            JoinKind::Inner => true,
+            // Under READ COMMITTED, a changed row of the left side can only be checked again if it probes.
+            JoinKind::Left | JoinKind::Semi | JoinKind::Anti => is_hashed && !self.writes,
+            _ => false,
         }
     }
 

@@ -18,6 +18,7 @@ use sql_parser::stack::with_stack;
 use super::Planner;
 use super::cardinality::Estimate;
 use super::colocation::{Placement, is_probe};
+use super::decisions::Topic;
 use super::equalities::sides;
 use super::join_cost::{Input, LookupCost, ShardWork, TableUse};
 use super::join_graph::{self, Edge, Graph, LEAVES_MAX, LeafSet, Order, bit};
@@ -42,7 +43,10 @@ pub(super) fn reorder(planner: &Planner<'_>, rel: &mut Rel) {
         if (3..=LEAVES_MAX).contains(&count) {
             let mut graph = Graph::of(rel.take());
             graph.leaves.iter_mut().for_each(|leaf| reorder(planner, &mut leaf.rel));
-            let order = Search::new(planner, &graph).best();
+            let mut search = Search::new(planner, &graph);
+            let pinned = planner.decisions.pinned_list(Topic::JoinOrder);
+            let order = pinned.and_then(|steps| search.follow(&steps)).unwrap_or_else(|| search.best());
+            note_order(planner, Some(&order));
             *rel = graph.build(&order);
             return;
         }
@@ -50,7 +54,7 @@ pub(super) fn reorder(planner: &Planner<'_>, rel: &mut Rel) {
         // Lowering tries both directions of two inputs. But a join for its first rows begins on the left.
         if let Rel::Join { left, right, kind: JoinKind::Inner, .. } = rel
             && count == 2
-            && planner.rows(right) < planner.rows(left)
+            && planner.decisions.decide(Topic::Swap, || planner.rows(right) < planner.rows(left))
         {
             std::mem::swap(left, right);
         }
@@ -66,8 +70,27 @@ pub(super) fn as_chain(planner: &Planner<'_>, join: &Rel, key: Option<&Expr>) ->
         return None;
     }
     let graph = Graph::of(join.clone());
-    let order = Search::new(planner, &graph).chain(start)?;
-    Some(graph.build(&order))
+    let order = match planner.decisions.pinned_list(Topic::JoinOrder) {
+        Some(steps) => Search::new(planner, &graph).follow(&steps),
+        None => Search::new(planner, &graph).chain(start),
+    };
+    note_order(planner, order.as_ref());
+    Some(graph.build(&order?))
+}
+
+fn note_order(planner: &Planner<'_>, order: Option<&Order>) {
+    let (mut steps, mut pending) = (Vec::new(), Vec::from_iter(order));
+    while let Some(order) = pending.pop() {
+        match order {
+            Order::Leaf(at) => steps.push(*at as u64 + 1),
+            Order::Join(left, right) => {
+                steps.push(0);
+                pending.extend([&**left, &**right]);
+            }
+        }
+    }
+    steps.reverse();
+    planner.decisions.note_list(Topic::JoinOrder, &steps);
 }
 
 fn is_chain(mut rel: &Rel) -> bool {
@@ -192,6 +215,31 @@ impl<'s, 'a> Search<'s, 'a> {
             best = found;
         }
         self.order(best)
+    }
+
+    /// The order that [`note_order`] has noted. `None` unless it has each leaf once, and all its joins are allowed.
+    fn follow(&mut self, steps: &[u64]) -> Option<Order> {
+        let count = self.graph.leaves.len();
+        let mut stack: Vec<usize> = Vec::new();
+        let mut seen: LeafSet = 0;
+        for step in steps {
+            let tree = match usize::try_from(*step).ok()?.checked_sub(1) {
+                Some(leaf) if leaf < count && seen & bit(leaf) == 0 => {
+                    seen |= bit(leaf);
+                    leaf
+                }
+                Some(_) => return None,
+                None => {
+                    let right = stack.pop()?;
+                    let left = stack.pop().filter(|left| self.dependent(*left).is_none())?;
+                    let tree = self.join(left, right)?;
+                    self.add(Tree { inputs: Some((left, right)), ..tree })
+                }
+            };
+            stack.push(tree);
+        }
+        let [tree] = stack[..] else { return None };
+        (seen.count_ones() as usize == count).then(|| self.order(tree))
     }
 
     /// The places of two of these trees, and their join. A product of two trees without a condition comes last.
@@ -434,6 +482,7 @@ fn table_use(planner: &Planner<'_>, rel: &Rel) -> TableUse {
         Rel::Scan { table, cols, .. } if !table.is_tree() => TableUse {
             needed: (0..cols.len()).filter(|at| planner.uses.contains_key(&cols[*at])).collect(),
             special: Arc::new(SpecialIndexes::of(table, cols, &planner.special_indexes)),
+            only: None,
         },
         _ => TableUse::default(),
     }

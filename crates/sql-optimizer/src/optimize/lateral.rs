@@ -7,6 +7,7 @@
 use sql_eval::Expr;
 
 use super::Planner;
+use super::decisions::Topic;
 use super::equalities::sides;
 use super::failures::{can_fail, tree_can_fail};
 use super::pull_up::{passes_null, read_through};
@@ -24,7 +25,7 @@ pub(super) fn as_join(
     on: Option<&Expr>,
 ) -> Option<Rel> {
     let Rel::Project { input: source, exprs } = inner else { return None };
-    if varies(inner) || planner.acts(inner) || on.is_some_and(volatile) || planner.rows(input) <= 2.0 {
+    if varies(inner) || planner.acts(inner) || on.is_some_and(volatile) || !planner.decisions.decide(Topic::SubqueryAsJoin, || planner.rows(input) > 2.0) {
         return None;
     }
     let outer = Columns::of(input);
@@ -45,7 +46,8 @@ pub(super) fn as_join(
     let key_cols: Vec<ColId> = equations.iter().flat_map(|(key, _)| expr_cols(key)).collect();
     // One condition may be the guard of another one.
     let has_guard = conds.len() > 1 && equations.iter().any(|(key, value)| can_fail(key) || can_fail(value));
-    if has_guard || planner.keyed_cost(&source, &key_cols).is_some() {
+    let lacks_index = || planner.keyed_cost(&source, &key_cols).is_none();
+    if has_guard || !planner.decisions.decide(Topic::SubqueryAsJoin, lacks_index) {
         return None;
     }
     // Such a key is NULL exactly in the rows that have no match.

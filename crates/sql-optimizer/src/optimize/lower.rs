@@ -12,14 +12,16 @@ use sql_eval::Expr;
 use sql_eval::aggregate::AggregateCall;
 use sql_parser::stack::with_stack;
 
-use super::access::{self, ScanRequest};
+use super::access::ScanRequest;
+use super::decisions::Topic;
 use super::lower_order::{Request, keys_below, one};
+use super::scan_choice::ScanChoice;
 use super::special_indexes::SpecialIndexes;
-use super::{Planner, early_subqueries, group_extremes, padding, searches, subquery_bounds};
+use super::{Planner, early_subqueries, group_extremes, padding, subquery_bounds};
 use crate::effects::has_effect;
 use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, varies};
 use crate::plan::{
-    ApplyKind, Column, Cte, JoinKind, KeyBounds, LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Scan,
+    ApplyKind, Column, Cte, JoinKind, KeyBounds, LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Relation, Scan,
     SortKey,
 };
 
@@ -53,12 +55,14 @@ pub(super) struct Lowering<'p, 'a> {
     trial_nodes_left: u32,
     /// Special indexes of each scan, by its first column.
     special: HashMap<ColId, Arc<SpecialIndexes>>,
+    /// The table whose partitions or children are being planned.
+    pub(super) tree: Option<Relation>,
 }
 
 impl<'p, 'a> Lowering<'p, 'a> {
     pub(super) fn new(planner: &'p mut Planner<'a>) -> Lowering<'p, 'a> {
         let (outer, special) = (HashMap::default(), HashMap::default());
-        Lowering { planner, outer, runs: 1.0, next_register: 0, trial_nodes_left: TRIAL_NODES_MAX, special }
+        Lowering { planner, outer, runs: 1.0, next_register: 0, trial_nodes_left: TRIAL_NODES_MAX, special, tree: None }
     }
 
     /// Whether another plan for a node may be tried. Subqueries are planned again for each try above them, so this
@@ -132,6 +136,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             runs_once: false,
             is_repeatable: false,
             partition_key: None,
+            largest_member: None,
         }
     }
 
@@ -330,7 +335,10 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 self.lower_for(&bounded, needed, request)
             }
             Rel::Join { left, right, kind, on } if unordered.rows.is_some() && self.planner.acts(rel) => {
-                let served = if self.may_try(rel) { self.join_in_order(rel, needed, request)? } else { None };
+                let served = self.attempt(Topic::FirstRows, |own| match own.may_try(rel) {
+                    true => own.join_in_order(rel, needed, request),
+                    false => Ok(None),
+                })?;
                 served.map_or_else(|| self.join((left, right), *kind, on, needed, rows, true), Ok)
             }
             Rel::Join { .. } if request.rows.is_some() => {
@@ -480,17 +488,12 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let special = self.special(table, cols);
         let (order, rows) = (request.order, request.rows);
         let wanted =
-            ScanRequest { table, cols, conds: &parts, special: &special, needed: &output, order, rows };
-        let path = access::choose(self.planner, &wanted);
+            ScanRequest { table, cols, conds: &parts, special: &special, needed: &output, order, rows, only: None };
         let unordered = if order.is_empty() { request } else { Request::default() };
-        if path.used.is_empty()
-            && !skips_locked
-            && let Some(found) = self.alternatives(rel, &parts, &wanted, needed, unordered, path.cost)?
-        {
-            return Ok(found);
-        }
-        let found = if *skips_locked { None } else { searches::choose(self.planner, &wanted, &path) };
-        let (mut search, path) = found.map_or((None, path), |(search, path)| (Some(Box::new(search)), path));
+        let (mut search, path) = match self.choose_scan(rel, &wanted, needed, unordered)? {
+            ScanChoice::Branches(found) => return Ok(found),
+            ScanChoice::Path(search, path) => (search.map(Box::new), path),
+        };
         let padded = path.padded.map(|at| (at, padding::with_stem(&wanted, &order[..path.sorted], at)));
         let (none, map) = (HashMap::default(), positions(cols));
         let mut bounds = path.bounds;
@@ -529,6 +532,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             keys_only: false,
             early_end: path.early_end,
             pace: Pace::Pure,
+            relation: self.tree.unwrap_or_else(|| self.planner.relation(table.id, cols)),
         };
         let mut found = self.done(PlanKind::Scan(Box::new(scan)), out, rows, path.cost);
         if let Some((at, keys)) = padded {

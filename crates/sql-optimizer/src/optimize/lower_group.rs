@@ -5,6 +5,7 @@ use sql_eval::Expr;
 use sql_eval::aggregate::AggregateCall;
 use sql_eval::collation::calls::as_key;
 
+use super::decisions::Topic;
 use super::filtered;
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::{Request, keys_below, one};
@@ -58,7 +59,7 @@ impl Lowering<'_, '_> {
                 self.sort(parts.input, &parts.below, Request { order: &order, ..Request::default() })?;
             return self.aggregate_node(&parts, input, &order, rows);
         }
-        let input = match self.extremes(&parts)? {
+        let input = match self.attempt(Topic::Extremes, |own| own.extremes(&parts))? {
             Some(ends) => ends,
             None => self.lower(parts.input, &parts.below)?,
         };
@@ -98,10 +99,11 @@ impl Lowering<'_, '_> {
     ) -> Result<Option<Subplan>> {
         let Rel::DistinctOn { input: sort, on } = rel else { return Ok(None) };
         let Rel::Sort { input, keys } = &**sort else { return Ok(None) };
+        let pays = || pays_to_rank(self.planner.rows(sort), self.planner.rows(rel));
         if request.rows.is_some()
             || !self.planner.can_rank_in_shards(input, on, 1.0)
             || !begins_with(keys, on)
-            || !pays_to_rank(self.planner.rows(sort), self.planner.rows(rel))
+            || !self.planner.decisions.decide(Topic::AtLeaseholders, pays)
         {
             return Ok(None);
         }
@@ -219,7 +221,8 @@ impl Lowering<'_, '_> {
             let order = [SortKey { expr: trimmed(value), desc: name == "max", nulls_first: name == "max" }];
             let found = self.lower_for(&known, &parts.below, Request::first(&order, &one))?;
             // If a filter keeps few rows, each call would search its whole index.
-            if found.sorted == 0 || (parts.aggs.len() > 1 && found.plan.cost > FIRST_ENTRY * shards) {
+            let is_dear = parts.aggs.len() > 1 && found.plan.cost > FIRST_ENTRY * shards;
+            if found.sorted == 0 || (is_dear && !self.planner.decisions.is_pinned()) {
                 return Ok(None);
             }
             let found = self.with_way_out(found, &known, &parts.below, Request::first(&order, &one))?;

@@ -6,7 +6,9 @@ use sql_eval::function::Comparison;
 use sql_eval::join::equation_keys;
 use sql_eval::{Expr, key_bound};
 
+use super::decisions::Topic;
 use super::join_cost::{Input, Lookup, LookupCost, TableUse};
+use super::join_method::{JoinChoice, JoinMethod};
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::Request;
 use super::rescan::stored_rows;
@@ -14,7 +16,7 @@ use super::rewrite::Columns;
 use super::sargs::narrow;
 use super::tree_scan::{is_tree_scan, scan_and_filter};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, strip, varies, volatile};
-use crate::plan::{JoinKind, KeyBounds, Pace, Plan, PlanKind, Scan};
+use crate::plan::{JoinKind, KeyBounds, Pace, Plan, PlanKind, Scan, indexes_like};
 
 /// A join that is planned for its first rows may cost so many times as much as reading its tables, if it runs to its end.
 const WORST_CASE: f64 = 16.0;
@@ -72,30 +74,44 @@ impl Lowering<'_, '_> {
         let inputs = [sides[0].input, sides[1].input];
         let has_equality = !pairs.is_empty() && (kind != JoinKind::NullAwareAnti || residual.is_empty());
         let mut pairing = self.planner.pairing(kind, inputs, rows, has_equality);
+        let (pinned, start) = (self.planner.decisions.pinned_join(), self.planner.decisions.mark());
+        let allows = |method: JoinMethod| pinned.is_none_or(|pinned| pinned.method == method);
+        if let Some(pinned) = pinned {
+            pairing.is_hashed = has_equality && pinned.method != JoinMethod::NestedLoop;
+            if let Some(lowered) = self.pinned_join_by_keys((left, right), kind, on, needed, rows, pinned)? {
+                return Ok(lowered);
+            }
+        }
         let placement = self.planner.join_placement([left, right], kind, on).filter(|_| pairing.is_hashed);
         if let Some(cost) = placement.and_then(|it| self.planner.join_in_shards(inputs, it.shards, rows)) {
             pairing.output.cost = pairing.output.cost.min(cost);
         }
-        let by_lookups =
-            self.cheapest_lookups(&sides, kind, on, rows).filter(|own| own.0 <= pairing.output.cost);
+        let by_lookups = if pinned.is_some() { None } else { self.cheapest_lookups(&sides, kind, on, rows) };
+        let by_lookups = by_lookups.filter(|own| own.0 <= pairing.output.cost);
         if kind == JoinKind::Semi
             && residual.is_empty()
+            && allows(JoinMethod::FewWanted)
             && let Some((cost, wanted)) = self.few_wanted(&sides, &pairs, on, rows)
-            && cost < by_lookups.as_ref().map_or(pairing.output.cost, |own| own.0)
+            && (pinned.is_some() || cost < by_lookups.as_ref().map_or(pairing.output.cost, |own| own.0))
         {
+            self.planner.decisions.note_join(start, JoinMethod::FewWanted, false);
             return self.join((&wanted, left), JoinKind::Inner, on, needed, rows, false);
         }
         if let Some((_, outer, lookup)) = by_lookups {
+            self.planner.decisions.note_join(start, JoinMethod::Lookup, !std::ptr::eq(outer, left));
+            self.planner.decisions.note(Topic::Lookup, lookup.signature());
             let outer = self.lower(outer, &below)?;
             return self.lookup_join(outer, &lookup, kind, &below, rows);
         }
         if pairs.is_empty()
-            && let Some(lowered) = self.range_join(left, right, kind, &residual, needed)?
+            && allows(JoinMethod::Range)
+            && let Some(lowered) = self.range_join(left, right, kind, &residual, needed, pinned)?
         {
             return Ok(lowered);
         }
         let joining = (pairing.output.cost - inputs[0].cost - inputs[1].cost).max(0.0);
-        if (self.planner.settings.nestloop || !pairing.is_hashed)
+        if pinned.is_none()
+            && (self.planner.settings.nestloop || !pairing.is_hashed)
             && let Some(lowered) =
                 self.join_by_rescans((left, right), kind, on, needed, !pairs.is_empty(), joining)?
         {
@@ -111,10 +127,13 @@ impl Lowering<'_, '_> {
                 && (other.input.rows <= KEPT_ROWS_MAX || (pairing.is_hashed && own.input.rows > 1.0))
         };
         let must_turn = kind == JoinKind::Inner && streams(&build, &probe);
-        let is_turned = match self.shared_side(&probe, &build, kind) {
-            Some(is_left) => is_left,
-            None => must_turn || (pairing.is_turned && !streams(&probe, &build)),
+        let is_turned = match (pinned, self.shared_side(&probe, &build, kind)) {
+            (Some(pinned), _) => pinned.is_turned && self.planner.may_turn(kind, pairing.is_hashed),
+            (None, Some(is_left)) => is_left,
+            (None, None) => must_turn || (pairing.is_turned && !streams(&probe, &build)),
         };
+        let method = if pairing.is_hashed { JoinMethod::Hash } else { JoinMethod::NestedLoop };
+        self.planner.decisions.note_join(start, method, is_turned);
         if is_turned {
             std::mem::swap(&mut probe, &mut build);
             pairs.iter_mut().for_each(|pair| std::mem::swap(&mut pair.left, &mut pair.right));
@@ -123,7 +142,8 @@ impl Lowering<'_, '_> {
         let asked = Request { rows: is_cut.then_some(probe.input.rows), ..Request::default() };
         let left = self.lower_for(probe.rel, &below, asked)?;
         let mut right = self.lower(build.rel, &below)?;
-        right.plan.runs_once = self.can_share(&build, &probe);
+        let is_shared = self.planner.decisions.decide(Topic::SharedBuild, || self.can_share(&build, &probe));
+        right.plan.runs_once = is_shared && self.planner.is_constant(build.rel);
         let cols = output(&left.cols, &right.cols, kind);
         let mut both = left.cols.clone();
         both.extend(&right.cols);
@@ -156,6 +176,32 @@ impl Lowering<'_, '_> {
         Ok(self.done(kind, cols, rows, cost))
     }
 
+    /// The lookup join or the rescans that a pin asks for, if they are possible.
+    fn pinned_join_by_keys(
+        &mut self,
+        (left, right): (&Rel, &Rel),
+        kind: JoinKind,
+        on: &[Expr],
+        needed: &ColumnSet,
+        rows: f64,
+        pinned: JoinChoice,
+    ) -> Result<Option<Subplan>> {
+        let (outer, inner) = if pinned.is_turned && kind == JoinKind::Inner { (right, left) } else { (left, right) };
+        match pinned.method {
+            JoinMethod::Lookup => {
+                let below = with_exprs(needed, on);
+                let Some(lookup) = self.decide_lookup(inner, kind, on, &below) else { return Ok(None) };
+                let outer = self.lower(outer, &below)?;
+                self.lookup_join(outer, &lookup, kind, &below, rows).map(Some)
+            }
+            JoinMethod::Rescan => {
+                let rescan = self.rescan(outer, inner, kind, on, needed)?;
+                rescan.map(|rescan| self.rescan_join(outer, &rescan, needed, Request::default())).transpose()
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// Whether all runs of a join in a correlated subquery can use one table with the rows of `own`.
     fn can_share(&self, own: &Side<'_>, other: &Side<'_>) -> bool {
         self.runs >= SHARED_RUNS_MIN
@@ -184,6 +230,7 @@ impl Lowering<'_, '_> {
             Rel::Scan { table, cols, .. } if !table.is_tree() => TableUse {
                 needed: (0..cols.len()).filter(|at| below.contains(&cols[*at])).collect(),
                 special: self.special(table, cols),
+                only: None,
             },
             _ => TableUse::default(),
         }
@@ -225,20 +272,23 @@ impl Lowering<'_, '_> {
         };
         let (below, rows) = (with_exprs(needed, on), self.planner.rows(rel));
         let asked = request.times(self.planner.rows(left) / rows).within(left, self.planner);
+        let is_pinned = self.planner.decisions.is_pinned();
         // A search for rows without a match mostly finds none.
-        if asked.rows.is_none() || (*kind == JoinKind::Anti && self.planner.all_match(left, right, on)) {
+        if asked.rows.is_none()
+            || (*kind == JoinKind::Anti && !is_pinned && self.planner.all_match(left, right, on))
+        {
             return Ok(None);
         }
         // The first rows may come late, or never.
         let stored = stored_rows(self.planner, rel);
         let cost_max = |rows_made: f64| WORST_CASE * (stored + rows_made);
         let left_rows = self.planner.rows(left);
-        let Some(lookup) = self.lookup(right, *kind, on, &below) else {
+        let Some(lookup) = self.decide_lookup(right, *kind, on, &below) else {
             let rescan = self.rescan(left, right, *kind, on, needed)?;
-            let rescan = rescan.filter(|rescan| left_rows * rescan.each <= cost_max(0.0));
+            let rescan = rescan.filter(|rescan| is_pinned || left_rows * rescan.each <= cost_max(0.0));
             return rescan.map(|rescan| self.rescan_join(left, &rescan, needed, request)).transpose();
         };
-        if left_rows * lookup.cost.each > cost_max(if lookup.has_filter() { 0.0 } else { rows }) {
+        if !is_pinned && left_rows * lookup.cost.each > cost_max(if lookup.has_filter() { 0.0 } else { rows }) {
             return Ok(None);
         }
         let outer = self.lower_for(left, &below, asked)?;
@@ -265,6 +315,25 @@ impl Lowering<'_, '_> {
     ) -> Option<Lookup<'r>> {
         let used = self.table_use(inner, below);
         self.planner.lookup(inner, kind, on, &used)
+    }
+
+    /// The same for a join that will be made. A pin decides its index, and whether it has one.
+    fn decide_lookup<'r>(
+        &mut self,
+        inner: &'r Rel,
+        kind: JoinKind,
+        on: &[Expr],
+        below: &ColumnSet,
+    ) -> Option<Lookup<'r>> {
+        let mut used = self.table_use(inner, below);
+        if let Some(signature) = self.planner.decisions.pinned(Topic::Lookup)
+            && let Rel::Scan { table, .. } = scan_and_filter(inner).0
+        {
+            used.only = Some(indexes_like(table, &[signature]));
+        }
+        let lookup = self.planner.lookup(inner, kind, on, &used);
+        self.planner.decisions.note(Topic::Lookup, lookup.as_ref().map_or(0, Lookup::signature));
+        lookup
     }
 
     fn lookup_join(
@@ -300,6 +369,7 @@ impl Lowering<'_, '_> {
             keys_only: false,
             early_end: None,
             pace: Pace::Pure,
+            relation: self.planner.relation(table.id, cols),
         };
         let cols = output(&outer.cols, &inner_cols, kind);
         let cost = outer.plan.cost + outer.plan.rows * lookup.cost.each;
@@ -322,6 +392,7 @@ impl Lowering<'_, '_> {
         kind: JoinKind,
         on: &[Expr],
         needed: &ColumnSet,
+        pinned: Option<JoinChoice>,
     ) -> Result<Option<Subplan>> {
         let sides: &[(&Rel, &Rel)] = match kind {
             JoinKind::Inner => &[(left, right), (right, left)],
@@ -332,8 +403,13 @@ impl Lowering<'_, '_> {
         if self.planner.has_barriers && !on.iter().all(crate::logical::is_leakproof) {
             return Ok(None);
         }
-        let fits = |(outer, inner): &&(&Rel, &Rel)| self.is_bounded(outer, inner, on);
+        let is_turned = |outer: &Rel| !std::ptr::eq(outer, left);
+        let fits = |(outer, inner): &&(&Rel, &Rel)| {
+            pinned.is_none_or(|pinned| pinned.is_turned == is_turned(outer)) && self.is_bounded(outer, inner, on)
+        };
         let Some((outer, inner)) = sides.iter().find(fits) else { return Ok(None) };
+        let decisions = &self.planner.decisions;
+        decisions.note_join(decisions.mark(), JoinMethod::Range, is_turned(outer));
         let (input, own) = scan_and_filter(inner);
         let conds = own.iter().chain(on).cloned().collect();
         let inner = Rel::Filter { input: Box::new(input.clone()), conds };
@@ -346,7 +422,8 @@ impl Lowering<'_, '_> {
     /// `outer`.
     fn is_bounded(&self, outer: &Rel, inner: &Rel, on: &[Expr]) -> bool {
         let Rel::Scan { table, cols, .. } = scan_and_filter(inner).0 else { return false };
-        if self.planner.table_rows(table) < RANGE_JOIN_ROWS {
+        let has_rows = |rows: f64| self.planner.decisions.is_pinned() || self.planner.table_rows(table) >= rows;
+        if !has_rows(RANGE_JOIN_ROWS) {
             return false;
         }
         let (mine, theirs) = (Columns::of(inner), Columns::of(outer));
@@ -378,7 +455,7 @@ impl Lowering<'_, '_> {
             let Some(at) = table.column_ordinal(*id) else { return false };
             let ty = table.columns[at].ty.ty;
             let shards = f64::from(crate::plan::shards_searched(table, index, 0));
-            self.planner.table_rows(table) >= RANGE_JOIN_ROWS * shards
+            has_rows(RANGE_JOIN_ROWS * shards)
                 && bounds(cols[at], ty, true)
                 && bounds(cols[at], ty, false)
         })
@@ -399,7 +476,7 @@ impl Lowering<'_, '_> {
             self.planner.lookup(left.rel, JoinKind::Inner, on, &left.used)?.cost
         };
         // A semi join keeps the order of the table, and READ COMMITTED can check its rows again.
-        if right.input.rows * each.each > self.planner.scanned_rows(left.rel) {
+        if !self.planner.decisions.is_pinned() && right.input.rows * each.each > self.planner.scanned_rows(left.rel) {
             return None;
         }
         let cost = self.planner.by_lookups(right.input, each, rows).cost + right.input.rows;

@@ -8,6 +8,7 @@ use datum::{Datum, Result, Type};
 use sql_eval::Expr;
 
 use super::cost::penalty;
+use super::decisions::Topic;
 use super::estimate::sort_cost;
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::padding::untrimmed;
@@ -106,14 +107,26 @@ impl Lowering<'_, '_> {
         request: Request<'_>,
         serving: impl FnOnce(&mut Self) -> Result<Option<Subplan>>,
     ) -> Result<Subplan> {
-        let served = if request.rows.is_some() && self.may_try(rel) { serving(self)? } else { None };
-        match served.filter(|served| request.is_served_by(served.sorted)) {
-            Some(served) if served.plan.cost < CHEAP => Ok(served),
+        let start = self.planner.decisions.mark();
+        let served = self.attempt(Topic::FirstRows, |own| {
+            let served = if request.rows.is_some() && own.may_try(rel) { serving(own)? } else { None };
+            Ok(served.filter(|served| request.is_served_by(served.sorted)))
+        })?;
+        match served {
+            Some(served) if served.plan.cost < CHEAP || self.planner.decisions.is_pinned() => Ok(served),
             Some(served) => {
+                let middle = self.planner.decisions.mark();
                 let whole = self.lower(rel, needed)?;
                 let sort = sort_cost(whole.plan.rows) + penalty(self.planner.settings.sort);
                 let sort = if request.order.is_empty() { 0.0 } else { sort };
-                Ok(if served.plan.cost < whole.plan.cost + sort { served } else { whole })
+                let decisions = &self.planner.decisions;
+                if served.plan.cost < whole.plan.cost + sort {
+                    decisions.forget_since(middle);
+                    return Ok(served);
+                }
+                decisions.forget(start..middle);
+                decisions.note_at(start, Topic::FirstRows, 0);
+                Ok(whole)
             }
             None => self.lower(rel, needed),
         }

@@ -10,6 +10,7 @@ use sql_eval::function::{self, Comparison};
 use sql_eval::program::{Rank, Ranking};
 
 use super::cost::penalty;
+use super::decisions::Topic;
 use super::estimate::sort_cost;
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::{ROWS_GUESSED, Request, keys_below};
@@ -52,7 +53,7 @@ impl Lowering<'_, '_> {
             };
             is_repeatable
                 && calls.iter().all(|(_, call)| call.rank().is_some())
-                && pays_to_rank(each, last.rows - 1.0)
+                && self.planner.decisions.decide(Topic::AtLeaseholders, || pays_to_rank(each, last.rows - 1.0))
         });
         let ranks_in_shards = request.rows.is_none()
             && ranked.is_some_and(|last| self.planner.can_rank_in_shards(input, partition, last.rows - 1.0));

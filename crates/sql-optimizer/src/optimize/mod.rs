@@ -12,7 +12,7 @@
 //!
 //! No rule changes the result. Trees that no rule applies to are executed as the binder made them. `cardinality`
 //! estimates rows from statistics, and `cost` and `join_cost` have the costs. A wrong estimate makes a query slower,
-//! not wrong.
+//! not wrong. Whatever a rule decides by estimates goes through `decisions`, so that a plan can be pinned.
 
 mod access;
 mod alternatives;
@@ -22,6 +22,7 @@ mod catalog_estimates;
 mod colocation;
 mod cost;
 mod custom;
+mod decisions;
 mod distribution;
 mod early_subqueries;
 mod equalities;
@@ -35,6 +36,7 @@ mod inline;
 mod inverted;
 mod join_cost;
 mod join_graph;
+mod join_method;
 mod join_order;
 mod join_size;
 mod key_ranges;
@@ -59,6 +61,7 @@ mod rewrite;
 mod row_ids;
 mod sampling;
 mod sargs;
+mod scan_choice;
 mod searches;
 mod special_indexes;
 mod subquery;
@@ -77,12 +80,13 @@ use sql_eval::expr::Session;
 use sql_eval::{EvalContext, Expr};
 use sql_parser::stack::with_stack;
 
+pub(crate) use self::decisions::Log;
 pub use self::implication::implies;
 pub use self::partition_choice::Choice;
 pub(crate) use self::partition_choice::Outline;
 pub(crate) use self::sargs::as_key;
 use crate::logical::{BindStored, BoundQuery, ColId, ColMeta, Rel, SpecialIndex};
-use crate::plan::{Cte, Query};
+use crate::plan::{Cte, Pinning, Query, Relation, plan_id};
 
 /// State that all rules share.
 pub(crate) struct Planner<'a> {
@@ -91,6 +95,7 @@ pub(crate) struct Planner<'a> {
     session: &'a dyn Session,
     settings: PlannerSettings,
     costs: cost::Costs,
+    decisions: decisions::Decisions,
     bind_stored: BindStored,
     pub(crate) cols: Vec<ColMeta>,
     pub(crate) special_indexes: Vec<SpecialIndex>,
@@ -152,6 +157,13 @@ impl Planner<'_> {
         Expr::Column(id, self.cols[id as usize].ty.ty)
     }
 
+    /// The use of a table whose scan has these columns.
+    fn relation(&self, table: catalog::DescriptorId, cols: &[ColId]) -> Relation {
+        let earlier = cols.first().and_then(|first| self.cols.get(..=*first as usize)?.split_last());
+        let count = earlier.map_or(0, |(own, all)| all.iter().filter(|it| it.origin == own.origin).count());
+        Relation { table, occurrence: count as u32 }
+    }
+
     fn count_reads(&mut self, expr: &Expr) {
         expr.walk(&mut |e| {
             if let Expr::Column(id, _) = e {
@@ -198,6 +210,7 @@ pub fn plan_or_outline(query: BoundQuery, catalog: &dyn CatalogView, session: &d
 }
 
 /// How the partitions of a plan are chosen.
+#[derive(Clone)]
 enum Pruning<'a> {
     ByConstants,
     /// For each execution, if its values can tell more. It has a copy of the query.
@@ -215,7 +228,25 @@ fn plan_with(
     Ok(plan_once(query, pruning, catalog, session)?.with_template(template))
 }
 
+/// The pinned plan if the rules can make it, and otherwise the cheapest one.
 fn plan_once(
+    query: BoundQuery,
+    pruning: Pruning<'_>,
+    catalog: &dyn CatalogView,
+    session: &dyn Session,
+) -> Result<Query> {
+    let Some(pin) = query.pin.clone() else { return apply_rules(query, pruning, catalog, session) };
+    let mut planned = match apply_rules(query.clone(), pruning.clone(), catalog, session) {
+        // It never runs, and the plans for its partitions follow the pin.
+        Ok(outline) if outline.is_outline() => return Ok(outline),
+        Ok(planned) if planned.id == pin.plan_id => planned,
+        _ => apply_rules(BoundQuery { pin: None, ..query }, pruning, catalog, session)?,
+    };
+    planned.pinning = Some(Pinning { is_followed: planned.id == pin.plan_id, pin });
+    Ok(planned)
+}
+
+fn apply_rules(
     query: BoundQuery,
     pruning: Pruning<'_>,
     catalog: &dyn CatalogView,
@@ -231,13 +262,16 @@ fn plan_once(
         special_indexes,
         writes,
         bind_stored,
+        pin,
     } = query;
     let settings = session.planner_settings();
+    let settings = pin.as_ref().map_or(settings, |pin| pin.settings(settings));
     let mut planner = Planner {
         catalog,
         session,
         settings,
         costs: cost::Costs::of(&settings),
+        decisions: decisions::Decisions::new(pin),
         bind_stored,
         cols,
         special_indexes,
@@ -322,7 +356,12 @@ fn plan_once(
         template: None,
         partitions: std::mem::take(&mut planner.partitions),
         outline,
+        pinning: None,
+        id: 0,
+        settings,
+        decisions: planner.decisions.take_log(),
     };
+    query.id = plan_id(&query);
     if planner.has_effects {
         query.set_paces(&planner.acting_ctes);
     }

@@ -7,12 +7,13 @@ use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::inverted::stores_hashes;
+use super::join_method::JoinMethod;
 use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use super::tree_scan::{is_tree_scan, scan_and_filter};
 use super::{Planner, filtered, join_order, rewrite};
 use crate::logical::{ApplyUse, ColId, Rel, expr_cols, is_leakproof, varies, volatile};
-use crate::plan::{JoinKind, PlanKind};
+use crate::plan::{JoinKind, Plan, PlanKind};
 
 /// One run must cost at most this, and this part of the whole input: there may be far more outer rows than estimated.
 pub(super) const RUN_MAX: f64 = 1000.0;
@@ -53,6 +54,7 @@ impl Lowering<'_, '_> {
     ) -> Result<Option<Subplan>> {
         // The order of inner joins is chosen already.
         let may_turn = kind == JoinKind::Inner && !matches!(left, Rel::Join { kind: JoinKind::Inner, .. });
+        let start = self.planner.decisions.mark();
         for (outer, inner) in [(left, right)].into_iter().chain(may_turn.then_some((right, left))) {
             // For an equality, a lookup join has been tried. But that cannot read an index of hashes.
             if has_equality
@@ -66,8 +68,10 @@ impl Lowering<'_, '_> {
                 && let Some(rescan) = self.rescan(outer, inner, kind, on, needed)?
                 && (is_few || rows * rescan.each < rescan.whole + joining)
             {
+                self.planner.decisions.note_join(start, JoinMethod::Rescan, !std::ptr::eq(outer, left));
                 return self.rescan_join(outer, &rescan, needed, Request::default()).map(Some);
             }
+            self.planner.decisions.forget_since(start);
         }
         Ok(None)
     }
@@ -98,16 +102,19 @@ impl Lowering<'_, '_> {
         if moved.is_empty() || stored_rows(self.planner, inner) == 0.0 || !self.may_try(inner) {
             return Ok(None);
         }
-        let whole = self.lower(inner, needed)?.plan.cost;
+        let whole = self.trial(inner, needed)?.map_or(f64::INFINITY, |plan| plan.cost);
         let mut narrowed = filtered(rewrite::push(self.planner, inner.clone(), moved), kept);
         join_order::reorder(self.planner, &mut narrowed);
         // A semi-join also reads all of these rows, if none matches.
         let all_rows = ApplyUse::Lateral { outer: kind == JoinKind::Left, on: None };
         let mut rescan = Rescan { inner: narrowed, kind: all_rows, conds: Vec::new(), each: 0.0, whole };
-        let trial =
-            self.lower(&rescan.after(Rel::Values { cols: outer.cols(), rows: Vec::new() }), needed)?;
-        let PlanKind::Apply { inner: one_run, .. } = &trial.plan.kind else { return Ok(None) };
-        rescan.each = self.planner.costs.run + one_run.cost;
+        let trial = self.trial(&rescan.after(Rel::Values { cols: outer.cols(), rows: Vec::new() }), needed)?;
+        let one_run = match trial.as_ref().map(|plan| &plan.kind) {
+            Some(PlanKind::Apply { inner, .. }) => inner.cost,
+            Some(_) => return Ok(None),
+            None => 0.0,
+        };
+        rescan.each = self.planner.costs.run + one_run;
         if matches!(kind, JoinKind::Semi | JoinKind::Anti) {
             let out = self.planner.new_col("exists", Type::Bool);
             let exists = self.planner.col(out);
@@ -115,7 +122,18 @@ impl Lowering<'_, '_> {
             rescan.conds.push(if kind == JoinKind::Semi { exists } else { Expr::Not(Box::new(exists)) });
         }
         let run_max = if is_tree_scan(inner) { whole } else { RUN_MAX.min(whole * RUN_PART_MAX) };
-        Ok((one_run.cost < run_max).then_some(rescan))
+        Ok((one_run < run_max).then_some(rescan))
+    }
+
+    /// A plan that is only made for its cost. A pin needs none.
+    fn trial(&mut self, rel: &Rel, needed: &ColumnSet) -> Result<Option<Plan>> {
+        if self.planner.decisions.is_pinned() {
+            return Ok(None);
+        }
+        let start = self.planner.decisions.mark();
+        let lowered = self.lower(rel, needed)?;
+        self.planner.decisions.forget_since(start);
+        Ok(Some(lowered.plan))
     }
 
     pub(super) fn rescan_join(

@@ -122,6 +122,16 @@ pub(super) fn choose(
     Some((search, Path { cost, enforced: Vec::new(), ..fallback }))
 }
 
+/// The search of all indexes that are allowed and of use, and its cost.
+pub(super) fn of_all(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Option<(KeySource, f64)> {
+    let (mut parts, known): (Vec<_>, Vec<_>) =
+        candidates(planner, wanted, 0, 0).into_iter().partition(|found| found.guess.is_some());
+    parts.sort_by(|a, b| a.cost(planner).total_cmp(&b.cost(planner)));
+    parts.extend(intersection(planner, wanted, known));
+    let cost = parts.iter().map(|part| part.cost(planner)).reduce(f64::min)?;
+    Some((all_of(parts.into_iter().map(|part| part.source).collect()), cost))
+}
+
 fn is_search_of(source: &KeySource, inverted: IndexId) -> bool {
     matches!(source, KeySource::Terms { index, .. } if *index == inverted)
 }
@@ -153,7 +163,8 @@ fn candidates(planner: &Planner<'_>, wanted: &ScanRequest<'_>, first: usize, nes
             all.extend(of_branches(planner, wanted, (at, branches.as_slice()), nesting));
         }
     }
-    all.retain(|found| found.used.iter().any(|at| *at >= first) && found.entries <= EXPECTED_MAX);
+    let is_small = |found: &Candidate| found.entries <= EXPECTED_MAX || planner.decisions.is_pinned();
+    all.retain(|found| found.used.iter().any(|at| *at >= first) && is_small(found));
     all
 }
 
@@ -273,7 +284,7 @@ fn intersection(
     for next in known {
         let rows = all.rows * (next.rows / table_rows).min(1.0);
         let pays = next.entries * ENTRY < (all.rows - rows) * planner.costs.fetch;
-        if pays && !next.used.iter().any(|at| all.used.contains(at)) {
+        if (pays || planner.decisions.is_pinned()) && !next.used.iter().any(|at| all.used.contains(at)) {
             all.used.extend(next.used);
             let source = KeySource::All(vec![all.source, next.source]);
             all =

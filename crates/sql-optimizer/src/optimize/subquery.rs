@@ -10,6 +10,7 @@ use sql_eval::function::Comparison;
 use sql_parser::stack::with_stack;
 
 use super::cardinality::parts;
+use super::decisions::Topic;
 use super::failures::{aggregate_can_fail, can_fail, tree_can_fail};
 use super::or_conditions::factor;
 use super::pull_up::has_join;
@@ -282,7 +283,8 @@ fn grouped(
     let is_padded = keys.iter().any(|(_, key)| super::padding::has_any_length(planner, key));
     // One equation may be the guard of another one.
     let has_guard = keys.len() > 1 && keys.iter().any(|(_, key)| may_fail(key));
-    if keys.is_empty() || is_padded || has_guard || !worth_it(planner, input, conds, &source, &keys, aggs) {
+    let pays = || worth_it(planner, input, conds, &source, &keys, aggs);
+    if keys.is_empty() || is_padded || has_guard || !planner.decisions.decide(Topic::SubqueryAsJoin, pays) {
         return None;
     }
     // The join also computes the groups that no outer row asks for. An index leads to only the others.

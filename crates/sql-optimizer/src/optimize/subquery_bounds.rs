@@ -10,6 +10,7 @@ use sql_eval::Expr;
 use sql_eval::function::Comparison;
 use sql_parser::stack::with_stack;
 
+use super::decisions::Topic;
 use super::rewrite::Columns;
 use super::subquery::may_fail;
 use super::tree_scan::scan_and_filter;
@@ -52,7 +53,8 @@ pub(super) fn after_one_row(planner: &Planner<'_>, join: &Rel) -> Option<Rel> {
         let (theirs, own) = (Columns::of(row), Columns::of(scan));
         let is_value = |expr: &Expr| theirs.touches(expr) && !own.touches(expr);
         let is_bounded = on.iter().any(|cond| tests_key(planner, cond, &own, &is_value));
-        (is_bounded && !conds.iter().any(volatile) && planner.rows(row) <= 1.0).then(|| Rel::Apply {
+        let is_one_row = || planner.decisions.decide(Topic::OneRow, || planner.rows(row) <= 1.0);
+        (is_bounded && !conds.iter().any(volatile) && is_one_row()).then(|| Rel::Apply {
             input: row.clone(),
             inner: Box::new(filtered(scan.clone(), conds.iter().chain(on).cloned().collect())),
             kind: ApplyUse::Lateral { outer: false, on: None },

@@ -99,6 +99,10 @@ impl Lowering<'_, '_> {
         let tables = self.planner.tables_to_read(tree, cols, conds);
         // A sort of several tables reads all that they give.
         let is_read_whole = tables.len() > 1 && !request.order.is_empty() && request.limit.is_none();
+        // A pin keeps the decisions for the largest table, and applies them to each.
+        let (start, positions) = (self.planner.decisions.mark(), self.planner.decisions.positions());
+        let mut largest: Option<(u32, f64)> = None;
+        self.tree = Some(self.planner.relation(tree.id, cols));
         for (table, guard) in tables {
             // More conditions only remove tables. One without columns was excluded by those that the scan had before.
             let Some(own) = cols.first().and_then(|first| self.planner.members.get(&(*first, table.id)))
@@ -116,12 +120,20 @@ impl Lowering<'_, '_> {
             let order: Vec<SortKey> = request.order.iter().map(key).collect();
             let asked = if is_read_whole { Request::default() } else { Request { order: &order, ..request } };
             let scan = Rel::Scan { table: table.clone(), cols: own.clone(), skips_locked: *skips_locked };
+            let (stored, own_start) = (self.planner.table_rows(&table), self.planner.decisions.mark());
+            self.planner.decisions.rewind(positions);
             let mut lowered = self.scan(&scan, &conds, &below, asked)?;
             if asked.limit.is_some() && lowered.sorted == order.len() {
                 lowered = self.with_way_out(lowered, &filtered(scan, conds), &below, asked)?;
             }
             if let Some(limit) = asked.limit.filter(|_| (1..order.len()).contains(&lowered.sorted)) {
                 lowered = self.cut(self.finish_order(lowered, asked)?, limit)?;
+            }
+            if largest.is_none_or(|(_, most)| stored > most) {
+                largest = Some((found.len() as u32, stored));
+                self.planner.decisions.forget(start..own_start);
+            } else {
+                self.planner.decisions.forget_since(own_start);
             }
             if let Some(lookup) = &mut lookup {
                 let catalog = self.planner.catalog;
@@ -136,6 +148,7 @@ impl Lowering<'_, '_> {
             let rows = lowered.plan.rows;
             found.push(self.project(lowered, &exprs.iter().collect::<Vec<_>>(), rows)?);
         }
+        self.tree = None;
         let share = lookup.as_ref().map_or(1.0, |lookup| 1.0 / lookup.inputs.len().max(1) as f64);
         let rows = share * found.iter().map(|one| one.plan.rows).sum::<f64>();
         let cost = share * found.iter().map(|one| one.plan.cost).sum::<f64>();
@@ -150,6 +163,7 @@ impl Lowering<'_, '_> {
                     cost,
                 );
                 all.plan.partition_key = lookup.map(Arc::new);
+                all.plan.largest_member = largest.map(|(at, _)| at);
                 all
             }
         };

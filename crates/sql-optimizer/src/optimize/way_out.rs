@@ -12,6 +12,7 @@ use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::Planner;
+use super::decisions::Topic;
 use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use crate::logical::{ApplyUse, ColId, Rel, varies};
@@ -24,6 +25,13 @@ const TRIED_MIN: f64 = 500.0;
 /// The limit of each turn, compared with the one before.
 const GROWTH: f64 = 4.0;
 
+/// The plan that reads all matching rows. [`WayOut`] describes the fields. Without rounds it replaces the early plan.
+struct Whole {
+    plan: Subplan,
+    rounds: Vec<u64>,
+    is_tried: bool,
+}
+
 impl Lowering<'_, '_> {
     /// `early` gives the rows of `rel` in the whole order of the request. Returns it with a way out if it needs one, or
     /// the other plan if that costs little more.
@@ -34,31 +42,10 @@ impl Lowering<'_, '_> {
         needed: &ColumnSet,
         request: Request<'_>,
     ) -> Result<Subplan> {
-        let (Some(wanted), Some(scan)) = (request.rows, early.plan.leading_scan()) else { return Ok(early) };
-        let Some(end) = scan.early_end.filter(|end| end.all > ROWS_MIN) else { return Ok(early) };
-        // A locked row may be evaluated again in its plan, and a subquery must stay fit for batches.
-        let may_run_twice =
-            !self.planner.locks_rows && !varies(rel) && !self.planner.acts(rel) && rel.free_cols().is_empty();
-        // The ORDER BY within `rel` has had its turn.
-        let has_own_order = request.order.is_empty() && scan.ordered;
-        if !may_run_twice || has_own_order || !drops_rows(&early.plan) || !self.may_try(rel) {
-            return Ok(early);
-        }
-        let (mut rel, mut order, table) = (rel.clone(), request.order.to_vec(), scan.table.id);
-        if !order.is_empty() {
-            let Some(ties) = expose_keys(self.planner, &mut rel, scan) else { return Ok(early) };
-            order.extend(ties);
-        }
-        let whole = self.sort(&rel, needed, Request { order: &order, limit: request.limit, rows: None })?;
-        let whole = Subplan { sorted: early.sorted, ..whole };
-        let tries_whole = (self.planner.settings.sort || order.is_empty())
-            && whole.plan.leading_scan().is_some_and(|own| own.table.id == table && own.is_guess());
-        let whole_cost = cost_with_pushed_filters(self.planner, &whole.plan);
-        let rounds = rounds(end, whole_cost / 2.0 / early.plan.cost.max(1.0), tries_whole);
-        if rounds.is_empty() || whole.plan.leading_scan().is_some_and(|own| reads_alike(own, scan)) {
-            return Ok(early);
-        }
-        if !tries_whole && whole_cost < 2.0 * early.plan.cost {
+        let Some(wanted) = request.rows else { return Ok(early) };
+        let found = self.attempt(Topic::WayOut, |own| own.whole_plan(&early, rel, needed, request))?;
+        let Some(Whole { plan: whole, rounds, is_tried: tries_whole }) = found else { return Ok(early) };
+        if rounds.is_empty() {
             return Ok(whole);
         }
         let cols: Vec<ColId> = early.cols.iter().copied().filter(|id| needed.contains(id)).collect();
@@ -66,6 +53,52 @@ impl Lowering<'_, '_> {
         let (early, whole) = (self.shaped(early, &cols)?, self.shaped(whole, &cols)?);
         let plans = WayOut { early, whole, rows_wanted: wanted.ceil() as u64, rounds, tries_whole };
         Ok(Subplan { sorted, ..self.done(PlanKind::WayOut(Box::new(plans)), cols, rows, cost) })
+    }
+
+    /// `None` if the early plan stays as it is.
+    fn whole_plan(
+        &mut self,
+        early: &Subplan,
+        rel: &Rel,
+        needed: &ColumnSet,
+        request: Request<'_>,
+    ) -> Result<Option<Whole>> {
+        let Some(scan) = early.plan.leading_scan() else { return Ok(None) };
+        let end = scan.early_end.filter(|end| end.all > ROWS_MIN);
+        if end.is_none() && !self.planner.decisions.is_pinned() {
+            return Ok(None);
+        }
+        // A locked row may be evaluated again in its plan, and a subquery must stay fit for batches.
+        let may_run_twice =
+            !self.planner.locks_rows && !varies(rel) && !self.planner.acts(rel) && rel.free_cols().is_empty();
+        // The ORDER BY within `rel` has had its turn.
+        let has_own_order = request.order.is_empty() && scan.ordered;
+        if !may_run_twice || has_own_order || !drops_rows(&early.plan) || !self.may_try(rel) {
+            return Ok(None);
+        }
+        let (mut rel, mut order, table) = (rel.clone(), request.order.to_vec(), scan.table.id);
+        if !order.is_empty() {
+            let Some(ties) = expose_keys(self.planner, &mut rel, scan) else { return Ok(None) };
+            order.extend(ties);
+        }
+        let whole = self.sort(&rel, needed, Request { order: &order, limit: request.limit, rows: None })?;
+        let whole = Subplan { sorted: early.sorted, ..whole };
+        let tries_whole = (self.planner.settings.sort || order.is_empty())
+            && whole.plan.leading_scan().is_some_and(|own| own.table.id == table && own.is_guess());
+        if let Some(rounds) = self.planner.decisions.pinned_list(Topic::Rounds) {
+            return Ok(Some(Whole { plan: whole, rounds, is_tried: tries_whole }));
+        }
+        let Some(end) = end else { return Ok(None) };
+        let whole_cost = cost_with_pushed_filters(self.planner, &whole.plan);
+        let mut rounds = rounds(end, whole_cost / 2.0 / early.plan.cost.max(1.0), tries_whole);
+        if rounds.is_empty() || whole.plan.leading_scan().is_some_and(|own| reads_alike(own, scan)) {
+            return Ok(None);
+        }
+        if !tries_whole && whole_cost < 2.0 * early.plan.cost {
+            rounds.clear();
+        }
+        self.planner.decisions.note_list(Topic::Rounds, &rounds);
+        Ok(Some(Whole { plan: whole, rounds, is_tried: tries_whole }))
     }
 }
 

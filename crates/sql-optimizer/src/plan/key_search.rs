@@ -48,6 +48,17 @@ impl Scan {
 }
 
 impl KeySource {
+    /// Whether it, or a part of it, reads this index.
+    pub(crate) fn reads(&self, wanted: IndexId) -> bool {
+        match self {
+            KeySource::Entries { index, .. }
+            | KeySource::Terms { index, .. }
+            | KeySource::Overlaps { index, .. } => *index == wanted,
+            KeySource::RowIds(_) => false,
+            KeySource::All(parts) | KeySource::Any(parts) => parts.iter().any(|part| part.reads(wanted)),
+        }
+    }
+
     /// All its expressions.
     pub(crate) fn exprs_mut(&mut self) -> Vec<&mut Expr> {
         match self {

@@ -347,6 +347,8 @@ pub struct Explain {
     pub options: Vec<(String, Option<String>, Pos)>,
     /// The statement.
     pub statement: Box<Statement>,
+    /// Where that begins.
+    pub statement_pos: Pos,
 }
 
 /// The table or index whose ranges are meant.

@@ -6,6 +6,7 @@ use datum::{ColumnType, Result};
 use super::uses::Uses;
 use super::variables::Variables;
 use super::{Binder, CteEntry, CteKind};
+use crate::logical::BoundQuery;
 use crate::parse::{Parsed, to_characters};
 use crate::{BindContext, Statement};
 
@@ -26,6 +27,8 @@ pub struct RoutineNames<'a> {
     pub inlines: bool,
     /// The caller can run an [outline](crate::plan::Query::is_outline).
     pub takes_outline: bool,
+    /// The plan that is pinned for the statement.
+    pub pin: Option<std::sync::Arc<crate::plan::Pin>>,
 }
 
 /// The id under which a plan reads the transition table at this position, as it reads the rows of a recursive query.
@@ -64,7 +67,7 @@ pub fn bind_in_routine(
     let statement = datum::interrupt::compiling(parsed.text().len(), || {
         let bound = binder.bind_statement(&parsed.statement, parsed)?;
         let plan = if names.takes_outline { crate::optimize::plan_or_outline } else { crate::optimize::plan };
-        bound.complete(|query| plan(query, catalog, context.session))
+        bound.complete(|query| plan(BoundQuery { pin: names.pin.clone(), ..query }, catalog, context.session))
     });
     Ok((statement.map_err(|error| to_characters(error, &parsed.source))?, binder.finish_uses()))
 }

@@ -316,6 +316,7 @@ impl Binder<'_> {
             special_indexes,
             writes: self.writes,
             bind_stored: BindStored { expr: bind_table_expr, index: bind_index },
+            pin: None,
         })
     }
 }

@@ -1,10 +1,11 @@
-//! What EXPLAIN shows below the plan: settings, times and totals.
+//! What EXPLAIN shows below the plan: its pin, settings, times and totals.
 
 use std::time::Duration;
 
 use super::document::Item;
 use super::{ReadCounts, millis};
-use crate::statement::{Explain, Serialization};
+use crate::plan::Query;
+use crate::statement::{Explain, Serialization, Statement};
 
 /// A line of the text format, and a field of the others.
 pub(super) struct Entry {
@@ -16,12 +17,19 @@ pub(super) struct Entry {
 
 /// See [`super::render_with`].
 pub(super) fn entries(
+    query: &Query,
     explain: &Explain,
     whole: Option<(Duration, ReadCounts)>,
     serialized: Option<(Duration, u64)>,
 ) -> Vec<Entry> {
     let extras = &explain.extras;
     let mut all = Vec::new();
+    // Logs and the history show plans without a statement.
+    if let Some(pinning) = query.pinning.as_ref().filter(|_| !matches!(explain.statement, Statement::Nothing(_))) {
+        let name = if pinning.is_followed { "Pinned Plan" } else { "Ignored Pin" };
+        let id = pinning.pin.plan_id.cast_signed().to_string();
+        all.push(Entry { name: name.to_owned(), text: Some(id.clone()), item: Item::Text(id) });
+    }
     all.extend(extras.settings.as_deref().map(settings));
     // Programs for earlier releases expect no such line under ANALYZE.
     if explain.summary && (extras.is_18 || whole.is_none()) {
