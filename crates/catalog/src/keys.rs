@@ -6,7 +6,7 @@
 //!   02 a d                         the nodes that leave or have left the cluster
 //!   02 a f <id>                    the greatest value that a sequence in a database with regions has given as fresh
 //!   02 a g                         the cluster settings
-//!   02 a g n, 02 a g p             the generation of the pinned plans, and these plans
+//!   02 a g p                       the pinned plans
 //!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
 //!   02 a j …                       jobs and schedules (`jobs::keys`)
@@ -182,11 +182,6 @@ pub fn cluster_settings() -> Key {
 /// The pinned plans of all databases.
 pub fn plan_pins() -> Key {
     Key::from([&apart(b'g'), b"p".as_slice()].concat())
-}
-
-/// A counter that each change of [`plan_pins`] raises.
-pub fn plan_pins_generation() -> Key {
-    Key::from([&apart(b'g'), b"n".as_slice()].concat())
 }
 
 /// The secret that seals the handles of unknown commits.

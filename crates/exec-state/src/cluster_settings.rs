@@ -26,6 +26,8 @@ use crate::error::{corrupt, from_repeatable, from_txn};
 use crate::node::Node;
 
 const FORMAT: u8 = 1;
+/// The value under this name is no setting. It is the generation at which the [pins](crate::plan_pins) changed last.
+const PINS_GENERATION: &str = "plan pins";
 
 /// What a node knows about the stored settings.
 #[derive(Default)]
@@ -33,7 +35,7 @@ pub(crate) struct ClusterSettings {
     /// The generation of the values in use.
     generation: Mutex<u64>,
     /// The changes through this node that have begun and are not known to have committed. Each may still commit.
-    unconfirmed: AtomicUsize,
+    pub(crate) unconfirmed: AtomicUsize,
 }
 
 /// The stored settings. A node keeps and ignores the values that only a newer release understands.
@@ -74,6 +76,16 @@ impl ClusterSettings {
             }
         }
     }
+}
+
+/// Makes all nodes read the pins again once this transaction has committed. Returns their new generation.
+pub(crate) async fn next_pins_generation(txn: &mut txn::Transaction) -> std::result::Result<u64, txn::Error> {
+    let stored = txn.get(&[keys::cluster_settings()], None).await?.pop().flatten();
+    let mut record = Record::decode(stored).map_err(txn::Error::User)?;
+    record.generation += 1;
+    record.values.insert(PINS_GENERATION.to_owned(), record.generation);
+    txn.put(keys::cluster_settings(), record.encode())?;
+    Ok(record.generation)
 }
 
 /// The binder has checked the name.
@@ -179,7 +191,10 @@ impl Node {
             let mut found = reading.await.map_err(|error| from_repeatable(&error))?;
             let counters = found.split_off(1);
             match Record::decode(found.pop().flatten()) {
-                Ok(record) => self.cluster_settings.apply(&record),
+                Ok(record) => {
+                    self.cluster_settings.apply(&record);
+                    self.follow_plan_pins(record.values.get(PINS_GENERATION).copied().unwrap_or(0)).await?;
+                }
                 // The node must still start and follow its zones.
                 Err(error) => tracing::warn!(%error, "this node keeps its present settings"),
             }

@@ -40,6 +40,9 @@ pub trait Gateways: Announcer {
     /// The statement statistics of each other node.
     fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>>;
 
+    /// The outline of a plan, from each other node that knows it.
+    fn outlines(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, Gathered<Vec<Vec<u8>>>>;
+
     /// Resets statement statistics at all other nodes. Returns those that have not answered.
     fn reset_statements(&self, filter: StatementKey) -> BoxFuture<'_, Vec<NodeId>>;
 

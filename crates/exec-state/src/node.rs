@@ -148,6 +148,7 @@ pub struct Node {
     pub(crate) barriers: Arc<StoredBarriers>,
     pub catalog: Arc<StoredCatalog>,
     pub(crate) cluster_settings: crate::cluster_settings::ClusterSettings,
+    pub(crate) plan_pins: crate::plan_pins::PlanPins,
     pub layouts: LayoutCache,
     pub(crate) last_zones: parking_lot::Mutex<Option<crate::zones::LastZones>>,
     /// The plans that sessions keep without being asked. They take no memory from queries.
@@ -326,6 +327,7 @@ impl Node {
             contention: Contention::default(),
             digest_key,
             cluster_settings: Default::default(),
+            plan_pins: Default::default(),
             handle_secret: OnceLock::new(),
             idempotency: Default::default(),
             garbage: tokio::sync::Notify::new(),

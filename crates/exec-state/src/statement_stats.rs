@@ -2,19 +2,24 @@
 //!
 //! A statement that is known takes the read lock of one shard, and adds to atomic counters. Only a new one takes the
 //! write lock. A full shard drops the statements that were used least. Nothing is stored on disk.
+//!
+//! An entry also has the counts for the history: see [`crate::statement_intervals`].
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicI64, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::time::Duration;
 
 use base::NodeId;
 use base::map::HashMap;
-use parking_lot::RwLock;
+use history::StatementInterval;
+use parking_lot::{Mutex, RwLock};
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::gateways::Gathered;
 use crate::node::Node;
+use crate::statement_intervals::{Closed, PlanCounts, Taken, Work, add_plan, has_room, is_too_large};
 
 const SHARDS: usize = 40;
 /// A node keeps 5,000 statements, as PostgreSQL does.
@@ -158,7 +163,9 @@ pub struct Sample {
 
 #[derive(Default)]
 struct Entry {
-    text: String,
+    text: Arc<str>,
+    plans: Vec<PlanCounts>,
+    /// pg_stat_statements shows the entry once a call has succeeded.
     calls: AtomicU64,
     rows: AtomicU64,
     nanos: AtomicU64,
@@ -200,10 +207,16 @@ impl Entry {
         self.squares.update(Relaxed, Relaxed, |sum| (f64::from_bits(sum) + more).to_bits());
     }
 
+    /// Takes the counts of the open interval.
+    fn take_plans(&mut self, key: StatementKey, taken: &mut Vec<Taken>) {
+        let text = &self.text;
+        taken.extend(self.plans.iter_mut().filter_map(|plan| plan.take(key, text)));
+    }
+
     fn row(&self, key: StatementKey) -> StatementRow {
         StatementRow {
             key,
-            text: self.text.clone(),
+            text: self.text.to_string(),
             calls: self.calls.load(Relaxed),
             rows: self.rows.load(Relaxed),
             total_ms: millis(self.nanos.load(Relaxed)),
@@ -222,44 +235,127 @@ impl Entry {
 /// Aligned, so that two locks do not share a cache line.
 #[derive(Default)]
 #[repr(align(64))]
-struct Shard(RwLock<HashMap<StatementKey, Entry>>);
+struct Shard {
+    entries: RwLock<HashMap<StatementKey, Entry>>,
+    /// A plan in it has run in the open interval.
+    is_used: AtomicBool,
+}
+
+impl Shard {
+    /// Counts a run in one of its entries. Returns `false`, and counts nothing, if the entry lacks the plan.
+    fn count(&self, entry: &Entry, plan_id: u64, sample: Sample, work: Option<&Work<'_>>) -> bool {
+        if let Some(work) = work {
+            let Some(plan) = entry.plans.iter().find(|plan| plan.id == plan_id) else { return false };
+            plan.add(sample, work);
+            if !self.is_used.load(Relaxed) {
+                self.is_used.store(true, Relaxed);
+            }
+        }
+        // The beginning of this call may have been reset or evicted.
+        let is_orphan = sample.earlier.is_some() && entry.calls.load(Relaxed) == 0;
+        if !is_orphan && !work.is_some_and(|work| work.has_failed) {
+            entry.add(sample);
+        }
+        true
+    }
+}
 
 /// The counters and times of the statements that have run at this node, in shards.
 pub struct StatementStats {
     shards: Vec<Shard>,
     evictions: AtomicU64,
     since: AtomicI64,
+    /// It is locked after a shard.
+    closed: Mutex<Closed>,
 }
 
 impl StatementStats {
     pub(crate) fn new(now: i64) -> StatementStats {
         let shards = std::iter::repeat_with(Shard::default).take(SHARDS).collect();
-        StatementStats { shards, evictions: AtomicU64::new(0), since: AtomicI64::new(now) }
+        StatementStats {
+            shards,
+            evictions: AtomicU64::new(0),
+            since: AtomicI64::new(now),
+            closed: Mutex::default(),
+        }
     }
 
-    /// Counts a run. `text` is called only for a new statement.
-    pub fn add(&self, key: StatementKey, sample: Sample, text: impl FnOnce() -> String) {
+    /// Counts a run, and with `work` also for the history. `text` is called only for a new statement.
+    pub fn add(
+        &self,
+        key: StatementKey,
+        sample: Sample,
+        work: Option<&Work<'_>>,
+        text: impl FnOnce() -> String,
+    ) {
         let shard = self.shard(key);
-        if let Some(entry) = shard.read().get(&key) {
-            return entry.add(sample);
-        }
-        if sample.earlier.is_some() {
-            // The beginning of this call was reset or evicted.
-            return;
-        }
-        let new = Entry { text: text(), min_nanos: AtomicU64::new(u64::MAX), ..Entry::default() };
-        let mut entries = shard.write();
+        let mut plan_id = work.map_or(0, |work| work.plan_id);
+        let known_text = {
+            let entries = shard.entries.read();
+            let known = entries.get(&key);
+            if known.is_some_and(|entry| shard.count(entry, plan_id, sample, work)) {
+                return;
+            }
+            let own = known.map(|entry| entry.plans.as_slice()).unwrap_or_default();
+            if plan_id != 0 && !has_room(own, entries.values().flat_map(|entry| &entry.plans)) {
+                plan_id = 0;
+                if known.is_some_and(|entry| shard.count(entry, plan_id, sample, work)) {
+                    return;
+                }
+            }
+            known.map(|entry| entry.text.clone())
+        };
+        let text = known_text.unwrap_or_else(|| text().into());
+        let plan = work.map(|work| PlanCounts::new(plan_id, work));
+        let mut entries = shard.entries.write();
         if entries.len() >= SHARD_ENTRIES_MAX && !entries.contains_key(&key) {
-            evict(&mut entries);
+            let taken = evict(&mut entries);
+            self.closed.lock().add(taken);
             self.evictions.fetch_add(1, Relaxed);
         }
-        entries.entry(key).or_insert(new).add(sample);
+        if plan_id != 0 && is_too_large(entries.values().flat_map(|entry| &entry.plans)) {
+            entries.values_mut().for_each(|entry| entry.plans.retain(PlanCounts::is_used));
+        }
+        let new = || Entry { text, min_nanos: AtomicU64::new(u64::MAX), ..Entry::default() };
+        let entry = entries.entry(key).or_insert_with(new);
+        if let Some(plan) = plan {
+            add_plan(&mut entry.plans, plan);
+        }
+        shard.count(entry, plan_id, sample, work);
+    }
+
+    /// Ends the open interval. Returns its records, without their times.
+    pub(crate) fn close_interval(&self) -> Vec<StatementInterval> {
+        let mut taken = Vec::new();
+        for shard in self.shards.iter().filter(|shard| shard.is_used.load(Relaxed)) {
+            // With the write lock, all counts of a call fall into one interval.
+            let mut entries = shard.entries.write();
+            shard.is_used.store(false, Relaxed);
+            entries.iter_mut().for_each(|(key, entry)| entry.take_plans(*key, &mut taken));
+        }
+        let mut closed = std::mem::take(&mut *self.closed.lock());
+        closed.add(taken);
+        closed.into_records()
+    }
+
+    /// The outline of a plan that a statement has had, for any role.
+    pub(crate) fn outline(&self, database: u32, query_id: u64, plan_id: u64) -> Option<Vec<u8>> {
+        let of_shard = |shard: &Shard| {
+            let entries = shard.entries.read();
+            let own = entries.iter().filter(|(key, _)| (key.database, key.query_id) == (database, query_id));
+            let plan = own.flat_map(|(_, entry)| &entry.plans).find(|plan| plan.id == plan_id)?;
+            Some(plan.description.outline.clone())
+        };
+        self.shards
+            .iter()
+            .find_map(of_shard)
+            .or_else(|| self.closed.lock().outline(database, query_id, plan_id))
     }
 
     /// So many counted calls of a statement have written in a transaction that has committed in several ranges.
     pub fn add_multi_range(&self, key: StatementKey, calls: u64, ranges: u32) {
         let ranges_max = u64::from(ranges);
-        if let Some(entry) = self.shard(key).read().get(&key) {
+        if let Some(entry) = self.shard(key).entries.read().get(&key) {
             if ranges_max > entry.ranges_max.load(Relaxed) {
                 entry.ranges_max.fetch_max(ranges_max, Relaxed);
             }
@@ -268,13 +364,14 @@ impl StatementStats {
         }
     }
 
-    fn shard(&self, key: StatementKey) -> &RwLock<HashMap<StatementKey, Entry>> {
+    fn shard(&self, key: StatementKey) -> &Shard {
         let mixed = key.query_id ^ u64::from(key.role) << 8 ^ u64::from(key.database) << 32;
-        &self.shards[(mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize % SHARDS].0
+        &self.shards[(mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize % SHARDS]
     }
 }
 
-fn evict(entries: &mut HashMap<StatementKey, Entry>) {
+/// Returns what the entries that leave have counted in the open interval.
+fn evict(entries: &mut HashMap<StatementKey, Entry>) -> Vec<Taken> {
     let mut by_usage = Vec::with_capacity(entries.len());
     for (key, entry) in entries.iter_mut() {
         let (calls, (weight, counted)) = (*entry.calls.get_mut(), entry.usage);
@@ -282,9 +379,13 @@ fn evict(entries: &mut HashMap<StatementKey, Entry>) {
         by_usage.push((entry.usage.0, *key));
     }
     by_usage.sort_unstable_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1)));
+    let mut taken = Vec::new();
     for (_, key) in by_usage.iter().take(EVICTED) {
-        entries.remove(key);
+        if let Some(mut entry) = entries.remove(key) {
+            entry.take_plans(*key, &mut taken);
+        }
     }
+    taken
 }
 
 impl Node {
@@ -293,7 +394,9 @@ impl Node {
         let stats = &self.statement_stats;
         let mut rows = Vec::new();
         for shard in &stats.shards {
-            rows.extend(shard.0.read().iter().map(|(key, entry)| entry.row(*key)));
+            let entries = shard.entries.read();
+            let shown = entries.iter().filter(|(_, entry)| entry.calls.load(Relaxed) > 0);
+            rows.extend(shown.map(|(key, entry)| entry.row(*key)));
         }
         StatementReport { rows, evictions: stats.evictions.load(Relaxed), since: stats.since.load(Relaxed) }
     }
@@ -326,7 +429,16 @@ impl Node {
     /// Forgets the statements of this node that match a filter.
     pub fn reset_statements_here(&self, filter: StatementKey) {
         let stats = &self.statement_stats;
-        stats.shards.iter().for_each(|shard| shard.0.write().retain(|key, _| !filter.matches(key)));
+        for shard in &stats.shards {
+            let mut taken = Vec::new();
+            shard.entries.write().retain(|key, entry| {
+                if filter.matches(key) {
+                    entry.take_plans(*key, &mut taken);
+                }
+                !filter.matches(key)
+            });
+            stats.closed.lock().add(taken);
+        }
         if filter == StatementKey::default() {
             stats.evictions.store(0, Relaxed);
             stats.since.store(self.now(), Relaxed);
@@ -371,12 +483,14 @@ mod tests {
     #[test]
     fn many_rare_statements_do_not_evict_a_frequent_one() {
         let stats = StatementStats::new(0);
-        (0..100).for_each(|_| stats.add(key(0), sample(1), String::new));
-        (1..30_000).for_each(|id| stats.add(key(id), sample(1), String::new));
-        let kept: usize = stats.shards.iter().map(|shard| shard.0.read().len()).sum();
+        (0..100).for_each(|_| stats.add(key(0), sample(1), None, String::new));
+        (1..30_000).for_each(|id| stats.add(key(id), sample(1), None, String::new));
+        let kept: usize = stats.shards.iter().map(|shard| shard.entries.read().len()).sum();
         assert!((4_000..=5_000).contains(&kept), "{kept}");
-        let calls =
-            stats.shards.iter().find_map(|shard| Some(shard.0.read().get(&key(0))?.calls.load(Relaxed)));
+        let calls = stats
+            .shards
+            .iter()
+            .find_map(|shard| Some(shard.entries.read().get(&key(0))?.calls.load(Relaxed)));
         assert_eq!(calls, Some(100));
     }
 }

@@ -58,6 +58,10 @@ impl SessionState for StatementSession {
     fn is_replication(&self) -> bool {
         self.shared.connection.is_replication
     }
+
+    fn plan_pins(&self) -> Vec<system_views::PinStatus> {
+        self.node.plan_pins_known()
+    }
 }
 
 /// Adds what all nodes know about a topic to a report. `objects`: those that the query asks for.

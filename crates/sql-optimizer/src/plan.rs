@@ -22,7 +22,9 @@ use sql_eval::aggregate::AggregateCall;
 pub use sql_eval::window::{FrameExclude, FrameUnit, WindowCall, WindowFunctionKind};
 pub use sql_parser::clause::{LockWaitPolicy, RowLock};
 
-pub(crate) use self::identity::{index_signature, indexes_like, path_signature, plan_id, signatures_searched};
+pub(crate) use self::identity::{
+    index_signature, indexes_like, path_signature, plan_id, signatures_searched,
+};
 pub use self::key_search::{KeySearch, KeySource};
 pub use self::pace::Pace;
 pub use self::pin::{Pin, PinnedRead, Pinning};

@@ -32,6 +32,7 @@ mod key_values;
 mod legacy_objects;
 mod locks;
 mod past;
+mod plan_pins;
 mod policies;
 mod postgresql_18;
 mod prepared;
@@ -83,6 +84,7 @@ pub use index_builds::IndexBuild;
 pub use key_values::KeyValues;
 pub use legacy_objects::{LegacyObject, legacy_objects};
 pub use past::history_kind;
+pub use plan_pins::{PinStatus, is_pin_view};
 pub use procs::{function_name, functions_named};
 pub use review::is_review_view;
 pub use routine_text::{name as routine_name, signature as routine_signature};
@@ -195,6 +197,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     inheritance::TABLES,
     locks::TABLES,
     past::TABLES,
+    plan_pins::TABLES,
     policies::TABLES,
     prepared::TABLES,
     procs::TABLES,

@@ -191,6 +191,7 @@ pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
         .chain(&sql::EXACTLY_ONCE_FUNCTIONS)
         .chain(&sql::EXTENSION_FUNCTIONS)
         .chain(&sql::MESSAGE_FUNCTIONS)
+        .chain(&sql::PIN_FUNCTIONS)
         .chain(sql::COUNTER_FUNCTIONS)
         .chain(sql::REPLICATION_FUNCTIONS)
         .map(|f| Proc {

@@ -25,6 +25,8 @@ pub trait SessionState: sql_eval::expr::Session {
     fn connections(&self) -> Vec<Connection>;
     /// Whether it is a replication connection.
     fn is_replication(&self) -> bool;
+    /// The pinned plans of all databases.
+    fn plan_pins(&self) -> Vec<crate::PinStatus>;
 }
 
 /// A setting of a session, for pg_settings.

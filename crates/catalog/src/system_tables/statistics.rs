@@ -36,6 +36,10 @@ system_tables! { PG_CATALOG:
         userid Oid, dbid Oid, queryid Int8, query Text, calls Int8, multi_range_calls Int8,
         mean_ranges Float8, max_ranges Int8,
     }
+    HOLDFAST_PLAN_PINS = holdfast_plan_pins(12945) {
+        dbid Oid, datname Name, queryid Int8, planid Int8, pinned_at TimestampTz, pinned_by Name, fits Bool,
+        reason Text,
+    }
     HOLDFAST_SCHEDULES = holdfast_schedules(12904) {
         id Int8, label Text, schedule_status Text, next_run TimestampTz, state Text, recurrence Text,
         jobsrunning Int8, owner Text, created TimestampTz, command Text, restorable_until TimestampTz,

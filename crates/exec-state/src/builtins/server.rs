@@ -21,6 +21,8 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("version", |call| Ok(Datum::text(version(call.session.catalog.compatibility)))),
     function(sql_eval::extensions::SECRET_BYTES, secret_bytes),
     function(sql::MAY_RESET_STATEMENTS, may_reset_statements),
+    function(sql::PIN_PLAN, |call| call.session.change_pin(call.name, call.args)),
+    function(sql::UNPIN_PLAN, |call| call.session.change_pin(call.name, call.args)),
     function(sql::PUBLISHER_CALL, |call| call.session.publisher_call(call.args)),
     function(sql::RESET_STATEMENTS, |call| call.session.reset_statements(call.args)),
 ];

@@ -1,5 +1,7 @@
 //! [`SessionCounters`]: what one session has counted, until its node takes it over.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use base::map::HashMap;
 use catalog::{DescriptorId, IndexDescriptor, TableDescriptor};
 use parking_lot::Mutex;
@@ -63,7 +65,9 @@ pub enum RowChange {
 pub struct SavedChanges(Vec<(DescriptorId, i64, i64)>);
 
 /// What one session has counted. Other tasks take the mutex only to collect the counts.
-pub struct SessionCounters(Mutex<State>);
+///
+/// The second field is [`SessionCounters::rows_read`]. It changes only under the mutex.
+pub struct SessionCounters(Mutex<State>, AtomicU64);
 
 struct State {
     /// Of the current transaction, by the OID of a relation or the id of a storage.
@@ -80,13 +84,23 @@ impl SessionCounters {
         let mut database = Counts::default();
         (database[Counter::Sessions], database[Counter::Since]) = (1, started);
         let (open, ended) = Default::default();
-        SessionCounters(Mutex::new(State { open, ended, database, timed_until: started }))
+        SessionCounters(Mutex::new(State { open, ended, database, timed_until: started }), AtomicU64::new(0))
+    }
+
+    /// All rows and index entries that the session has read, also in attempts that were retried.
+    pub fn rows_read(&self) -> u64 {
+        self.1.load(Ordering::Relaxed)
+    }
+
+    fn add_rows_read(&self, _locked: &State, rows: u64) {
+        self.1.store(self.rows_read().wrapping_add(rows), Ordering::Relaxed);
     }
 
     /// Counts scans that have begun, and rows or entries that were read.
     pub fn scanned(&self, target: ScanTarget, scans: u64, read: u64) {
         let (ScanTarget::Table(id) | ScanTarget::PrimaryKey(id) | ScanTarget::Index(id)) = target;
         let mut state = self.0.lock();
+        self.add_rows_read(&state, read);
         let counts = state.open.entry(id).or_default();
         counts[Counter::Scans] += scans as i64;
         counts[Counter::RowsRead] += read as i64;
@@ -98,7 +112,9 @@ impl SessionCounters {
     /// Counts rows that were read for the entries of a secondary index.
     pub fn fetched(&self, target: ScanTarget, rows: usize) {
         if let ScanTarget::Index(id) = target {
-            self.0.lock().open.entry(id).or_default()[Counter::RowsFetched] += rows as i64;
+            let mut state = self.0.lock();
+            self.add_rows_read(&state, rows as u64);
+            state.open.entry(id).or_default()[Counter::RowsFetched] += rows as i64;
         }
     }
 
@@ -152,8 +168,10 @@ impl SessionCounters {
 
     /// Adds what was counted aside for a part of a query.
     pub fn add_scans_of(&self, part: SessionCounters) {
+        let mut state = self.0.lock();
+        self.add_rows_read(&state, part.rows_read());
         for (id, counts) in part.0.into_inner().open {
-            self.0.lock().open.entry(id).or_default().add(&counts);
+            state.open.entry(id).or_default().add(&counts);
         }
     }
 

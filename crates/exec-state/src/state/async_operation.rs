@@ -64,6 +64,7 @@ impl StatementSession {
                 self.recorded.note_reset(filter);
                 Ok(())
             }
+            AsyncOperation::ChangePin(change) => Box::pin(self.do_change_pin(change)).await,
             AsyncOperation::Measure(measurement) => Box::pin(self.measure(measurement)).await,
             AsyncOperation::ResetCounters(relation) => Box::pin(self.do_reset_counters(relation)).await,
             AsyncOperation::Look(id) => {

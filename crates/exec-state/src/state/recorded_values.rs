@@ -16,6 +16,7 @@ use datum::{Datum, Result, Type};
 use parking_lot::Mutex;
 use proto::SessionSignal;
 
+use crate::plan_pins::PinChange;
 use crate::sequence::SequenceState;
 use crate::statement_stats::StatementKey;
 
@@ -125,6 +126,8 @@ struct Recording {
     signalled: Series<(i32, SessionSignal, bool)>,
     /// pg_stat_statements_reset
     reset: Series<StatementKey>,
+    /// holdfast_pin_plan, holdfast_unpin_plan. Few statements have any, and each has this struct.
+    pins: Option<Box<Series<PinChange>>>,
     /// pg_stat_reset, pg_stat_reset_single_table_counters
     reset_counters: Series<Option<DescriptorId>>,
     /// Calls of functions on replication slots, with their results.
@@ -159,6 +162,7 @@ impl Recording {
         visit(&mut self.slept, usize::MAX);
         visit(&mut self.signalled, usize::MAX);
         visit(&mut self.reset, usize::MAX);
+        self.pins.iter_mut().for_each(|series| visit(&mut **series, usize::MAX));
         visit(&mut self.reset_counters, usize::MAX);
         visit(&mut self.published, usize::MAX);
     }
@@ -450,6 +454,16 @@ impl RecordedValues {
     /// Records a reset that the row waited for.
     pub(crate) fn note_reset(&self, filter: StatementKey) {
         self.recording().reset.note(filter);
+    }
+
+    /// Whether this change of a pin has been stored.
+    pub(crate) fn has_changed_pin(&self, change: PinChange) -> bool {
+        self.recording().pins.as_mut().is_some_and(|series| series.has(change))
+    }
+
+    /// Records a change of a pin that the row waited for.
+    pub(crate) fn note_changed_pin(&self, change: PinChange) {
+        self.recording().pins.get_or_insert_default().note(change);
     }
 
     /// Whether the counters of this relation, or of the database, have been reset.

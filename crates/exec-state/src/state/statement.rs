@@ -61,6 +61,8 @@ pub enum AsyncOperation {
     Signal(i32, SessionSignal),
     /// pg_stat_statements_reset, at all nodes.
     ResetStatements(StatementKey),
+    /// holdfast_pin_plan, holdfast_unpin_plan.
+    ChangePin(crate::plan_pins::PinChange),
     /// Sizes, counters or locks of all nodes.
     Measure(Measurement),
     /// pg_stat_reset, or the reset of one relation's counters, at all nodes.
@@ -237,7 +239,7 @@ impl StatementSession {
         self.operation.lock().take()
     }
 
-    pub(super) fn wait_for(&self, operation: AsyncOperation) -> Error {
+    pub(crate) fn wait_for(&self, operation: AsyncOperation) -> Error {
         *self.operation.lock() = Some(operation);
         if operation == AsyncOperation::Routine {
             return Error::unsupported("a user-defined function in this place");

@@ -111,6 +111,8 @@ pub struct Session {
     copy: Option<CopyIn>,
     /// Its job and its statistics. They outlast a retry of the transaction.
     copying: Option<Box<observe::counted::Copying>>,
+    /// What the session had done before its current statement.
+    earlier_work: observe::counted::Totals,
     writing: observe::multi_range::WritingStatements,
     /// The steps of the transaction, which are replayed after a conflict.
     log: Log,
@@ -236,6 +238,7 @@ impl Session {
             portals: HashMap::default(),
             copy: None,
             copying: None,
+            earlier_work: Default::default(),
             writing: Default::default(),
             log: Log::default(),
             recorded: Arc::default(),

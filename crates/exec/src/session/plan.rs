@@ -286,6 +286,9 @@ impl Session {
             if uses.tables.iter().any(|used| system_views::history_kind(used.table).is_some()) {
                 self.node.require_version(Version::RELEASE_0_5, "a stored query of a view of the history")?;
             }
+            if uses.tables.iter().any(|used| system_views::is_pin_view(used.table)) {
+                self.node.require_version(Version::RELEASE_0_5, "a stored query of holdfast_plan_pins")?;
+            }
             if uses.tables.iter().any(names_new_column) {
                 sql_eval::expr::Session::note_new_feature(session, "columns of stored jobs in holdfast_jobs");
             }
@@ -322,6 +325,7 @@ impl Session {
                 stores_choices: self.node.version.is_active(Version::RELEASE_0_5),
                 inlines: true,
                 takes_outline,
+                pin: self.node.pinned_plan(self.shared.database, parsed).filter(|_| variables.is_none()),
             };
             self.cancellable(|| sql::bind_in_routine(parsed, catalog, &context, &names))?
         };
@@ -340,7 +344,8 @@ impl Session {
     /// The versions that a binding depends on, as they are now.
     pub(super) fn versions(&self) -> BoundVersions {
         let settings = self.shared.settings_generation();
-        let cluster = (self.node.version.get(), self.node.is_sole_gateway());
+        let cluster =
+            (self.node.version.get(), self.node.is_sole_gateway(), self.node.plan_pins_generation());
         let own = &self.shared.temporary_commits;
         match &self.tx {
             Some(tx) => {

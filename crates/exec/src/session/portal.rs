@@ -143,8 +143,8 @@ pub(super) struct BoundVersions {
     /// New statistics may lead to another plan.
     pub analyzed: u64,
     pub settings: u64,
-    /// The cluster version, and whether this is the only gateway: costs depend on that.
-    pub cluster: (Version, bool),
+    /// The cluster version, and whether this is the only gateway: costs depend on that. Then the generation of the pins.
+    pub cluster: (Version, bool, u64),
 }
 
 impl BoundVersions {
@@ -264,6 +264,8 @@ pub(super) struct Portal {
     /// The formats that Bind gave: none, one for all, or one for each column.
     pub formats: Vec<Format>,
     pub progress: Progress,
+    /// The plan that it runs; for FETCH, that of the cursor.
+    pub plan: Option<Arc<Query>>,
     /// The transaction in which it reads the past, while it is suspended.
     pub as_of_tx: Option<Box<Tx>>,
     /// Which of its transaction's writes it sees, if not the same as the next statement.
@@ -319,6 +321,7 @@ impl Portal {
             memory: None,
             formats,
             progress: Progress::New,
+            plan: None,
             as_of_tx: None,
             sees: None,
             first_unseen_step: 0,
@@ -343,6 +346,7 @@ impl Portal {
             memory: self.memory.clone(),
             formats: self.formats.clone(),
             progress: Progress::New,
+            plan: None,
             as_of_tx: None,
             ..*self
         }
@@ -357,7 +361,7 @@ impl Portal {
             Progress::Open(rows) => Progress::Open(Box::new(rows.fork())),
             _ => Progress::Failed,
         };
-        Some(Portal { progress, ..self.unstarted_copy() })
+        Some(Portal { progress, plan: self.plan.clone(), ..self.unstarted_copy() })
     }
 
     /// The values of the parameters in its plan.

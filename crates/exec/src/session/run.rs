@@ -383,6 +383,7 @@ impl Session {
         run: Run,
         output: &mut Output<'_, '_>,
     ) -> Result<Option<Completion>> {
+        portal.plan.clone_from(&bound.query);
         self.check_writable(kind, &bound)?;
         bound.check_privileges()?;
         self.lock_weakly_to_run(&bound).await?;
@@ -428,10 +429,11 @@ impl Session {
     ) -> Result<Option<Completion>> {
         let mut state = self.statement_state(portal.values().clone())?;
         let query = self.plan_for(query, &portal.prepared.custom_tries, &state)?;
-        if let Some(listed) = portal.prepared.listed.get()
-            && bound.query.as_ref().is_some_and(|generic| !Arc::ptr_eq(generic, &query))
-        {
-            listed.count_custom_plan();
+        if bound.query.as_ref().is_some_and(|generic| !Arc::ptr_eq(generic, &query)) {
+            portal.plan = Some(query.clone());
+            if let Some(listed) = portal.prepared.listed.get() {
+                listed.count_custom_plan();
+            }
         }
         self.pass_cursors(&query, portal, &state)?;
         let mut running = Running::new(query.clone()).with_program(self.program(&bound).cloned());

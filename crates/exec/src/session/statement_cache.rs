@@ -281,7 +281,11 @@ impl Session {
         let is_as_good = lasts(&bound)
             && bound.fields == own.fields
             && bound.query.as_ref().is_some_and(|it| {
-                it.is_outline() || (it.has_shape_of(query) && it.serves_all_values(&catalog))
+                let is_pinned = |query: &Query| query.pinning.as_ref().map(|pinning| pinning.is_followed);
+                it.is_outline()
+                    || (it.has_shape_of(query)
+                        && is_pinned(it) == is_pinned(query)
+                        && it.serves_all_values(&catalog))
             });
         let place = |(ty, index): (&Option<Type>, u32)| match ty {
             Some(ty) => Some(InferredParam { index, ty: (*ty).into(), explicit: false }),

@@ -188,6 +188,14 @@ impl exec::Gateways for OtherGateways {
         Box::pin(async move { self.0.peers.ask_all_within(&call, HISTORY_WITHIN).await })
     }
 
+    fn outlines(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, Gathered<Vec<Vec<u8>>>> {
+        let call = Measurement::outline(database, query_id, plan_id);
+        Box::pin(async move {
+            let all = self.0.peers.ask_all_within(&call, HISTORY_WITHIN).await;
+            all.map(|found| found.into_iter().filter_map(|(_, outline)| outline).collect())
+        })
+    }
+
     fn copies(&self) -> BoxFuture<'_, Gathered<Vec<CopyStatus>>> {
         Box::pin(async move {
             let all = self.0.peers.ask_all(&Measurement::copies()).await;

@@ -47,4 +47,7 @@ calls! {
     IdStatus id_status(id: u64) -> Option<IdStatus>, V7 => node.sql()?.id_status_here(id);
     /// Records of its history.
     History history(query: history::Query) -> history::Excerpt, V8 => node.sql()?.history_here(query).await;
+    /// The outline of a plan that it knows.
+    Outline outline(database: u32, query_id: u64, plan_id: u64) -> Option<Vec<u8>>, V8
+        => node.sql()?.outline_here(database, query_id, plan_id).await;
 }

@@ -16,7 +16,8 @@ use super::special_indexes::SpecialIndexes;
 use super::{Planner, inverted};
 use crate::logical::{ColId, expr_cols, strip, volatile};
 use crate::plan::{
-    EarlyEnd, KeyBounds, STAGE_ROWS_MIN, SortKey, fixed_values, path_signature, plain_distribution_column, shards_searched,
+    EarlyEnd, KeyBounds, STAGE_ROWS_MIN, SortKey, fixed_values, path_signature, plain_distribution_column,
+    shards_searched,
 };
 
 /// Cost of a seek in an index, in rows scanned.
@@ -181,7 +182,11 @@ pub(super) fn choose_ordered(planner: &Planner<'_>, wanted: &ScanRequest<'_>) ->
 }
 
 /// The cheapest path that has this [signature](Path::signature).
-pub(super) fn with_signature(planner: &Planner<'_>, wanted: &ScanRequest<'_>, signature: u64) -> Option<Path> {
+pub(super) fn with_signature(
+    planner: &Planner<'_>,
+    wanted: &ScanRequest<'_>,
+    signature: u64,
+) -> Option<Path> {
     let (sargs, unions) = (sargs::of(wanted, wanted.conds, 0), Union::all(wanted));
     let searched = inverted::searches(planner, wanted);
     let mut paths: Vec<Path> = searched.iter().map(|search| search.path(planner, wanted)).collect();

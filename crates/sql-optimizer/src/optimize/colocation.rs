@@ -42,7 +42,9 @@ impl Planner<'_> {
     /// Whether the shards will probably compute a window with this PARTITION BY.
     pub(super) fn has_window_in_shards(&self, rows: &Rel, keys: &[Expr]) -> bool {
         self.is_by_shard(rows, keys)
-            && self.decisions.decide(Topic::AtLeaseholders, || self.rows(rows) >= f64::from(STAGE_ROWS_MIN.get()))
+            && self
+                .decisions
+                .decide(Topic::AtLeaseholders, || self.rows(rows) >= f64::from(STAGE_ROWS_MIN.get()))
             && self.has_stages()
     }
 

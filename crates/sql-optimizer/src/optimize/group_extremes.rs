@@ -69,7 +69,8 @@ pub(super) fn reduced(planner: &Planner<'_>, rel: &Rel) -> Option<Rel> {
     };
     let rows = planner.rows(right);
     let pairs = planner.rows(left) * planner.ties(rows, &keys);
-    if !planner.decisions.decide(Topic::GroupExtremes, || pairs > PAIRS_MAX.max(SORTS_MAX * sort_cost(rows))) {
+    if !planner.decisions.decide(Topic::GroupExtremes, || pairs > PAIRS_MAX.max(SORTS_MAX * sort_cost(rows)))
+    {
         return None;
     }
     let mut group: Vec<Expr> = keys.iter().map(|key| key.expr.clone()).collect();

@@ -25,7 +25,11 @@ pub(super) fn as_join(
     on: Option<&Expr>,
 ) -> Option<Rel> {
     let Rel::Project { input: source, exprs } = inner else { return None };
-    if varies(inner) || planner.acts(inner) || on.is_some_and(volatile) || !planner.decisions.decide(Topic::SubqueryAsJoin, || planner.rows(input) > 2.0) {
+    if varies(inner)
+        || planner.acts(inner)
+        || on.is_some_and(volatile)
+        || !planner.decisions.decide(Topic::SubqueryAsJoin, || planner.rows(input) > 2.0)
+    {
         return None;
     }
     let outer = Columns::of(input);

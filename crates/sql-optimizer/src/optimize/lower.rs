@@ -21,8 +21,8 @@ use super::{Planner, early_subqueries, group_extremes, padding, subquery_bounds}
 use crate::effects::has_effect;
 use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, varies};
 use crate::plan::{
-    ApplyKind, Column, Cte, JoinKind, KeyBounds, LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Relation, Scan,
-    SortKey,
+    ApplyKind, Column, Cte, JoinKind, KeyBounds, LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Relation,
+    Scan, SortKey,
 };
 
 /// For so many nodes in all, the planning of a statement tries a second plan.
@@ -62,7 +62,15 @@ pub(super) struct Lowering<'p, 'a> {
 impl<'p, 'a> Lowering<'p, 'a> {
     pub(super) fn new(planner: &'p mut Planner<'a>) -> Lowering<'p, 'a> {
         let (outer, special) = (HashMap::default(), HashMap::default());
-        Lowering { planner, outer, runs: 1.0, next_register: 0, trial_nodes_left: TRIAL_NODES_MAX, special, tree: None }
+        Lowering {
+            planner,
+            outer,
+            runs: 1.0,
+            next_register: 0,
+            trial_nodes_left: TRIAL_NODES_MAX,
+            special,
+            tree: None,
+        }
     }
 
     /// Whether another plan for a node may be tried. Subqueries are planned again for each try above them, so this
@@ -487,8 +495,16 @@ impl<'p, 'a> Lowering<'p, 'a> {
             (0..cols.len()).filter(|i| fetches_rows || needed.contains(&cols[*i])).collect();
         let special = self.special(table, cols);
         let (order, rows) = (request.order, request.rows);
-        let wanted =
-            ScanRequest { table, cols, conds: &parts, special: &special, needed: &output, order, rows, only: None };
+        let wanted = ScanRequest {
+            table,
+            cols,
+            conds: &parts,
+            special: &special,
+            needed: &output,
+            order,
+            rows,
+            only: None,
+        };
         let unordered = if order.is_empty() { request } else { Request::default() };
         let (mut search, path) = match self.choose_scan(rel, &wanted, needed, unordered)? {
             ScanChoice::Branches(found) => return Ok(found),

@@ -186,7 +186,8 @@ impl Lowering<'_, '_> {
         rows: f64,
         pinned: JoinChoice,
     ) -> Result<Option<Subplan>> {
-        let (outer, inner) = if pinned.is_turned && kind == JoinKind::Inner { (right, left) } else { (left, right) };
+        let (outer, inner) =
+            if pinned.is_turned && kind == JoinKind::Inner { (right, left) } else { (left, right) };
         match pinned.method {
             JoinMethod::Lookup => {
                 let below = with_exprs(needed, on);
@@ -288,7 +289,8 @@ impl Lowering<'_, '_> {
             let rescan = rescan.filter(|rescan| is_pinned || left_rows * rescan.each <= cost_max(0.0));
             return rescan.map(|rescan| self.rescan_join(left, &rescan, needed, request)).transpose();
         };
-        if !is_pinned && left_rows * lookup.cost.each > cost_max(if lookup.has_filter() { 0.0 } else { rows }) {
+        if !is_pinned && left_rows * lookup.cost.each > cost_max(if lookup.has_filter() { 0.0 } else { rows })
+        {
             return Ok(None);
         }
         let outer = self.lower_for(left, &below, asked)?;
@@ -405,7 +407,8 @@ impl Lowering<'_, '_> {
         }
         let is_turned = |outer: &Rel| !std::ptr::eq(outer, left);
         let fits = |(outer, inner): &&(&Rel, &Rel)| {
-            pinned.is_none_or(|pinned| pinned.is_turned == is_turned(outer)) && self.is_bounded(outer, inner, on)
+            pinned.is_none_or(|pinned| pinned.is_turned == is_turned(outer))
+                && self.is_bounded(outer, inner, on)
         };
         let Some((outer, inner)) = sides.iter().find(fits) else { return Ok(None) };
         let decisions = &self.planner.decisions;
@@ -422,7 +425,8 @@ impl Lowering<'_, '_> {
     /// `outer`.
     fn is_bounded(&self, outer: &Rel, inner: &Rel, on: &[Expr]) -> bool {
         let Rel::Scan { table, cols, .. } = scan_and_filter(inner).0 else { return false };
-        let has_rows = |rows: f64| self.planner.decisions.is_pinned() || self.planner.table_rows(table) >= rows;
+        let has_rows =
+            |rows: f64| self.planner.decisions.is_pinned() || self.planner.table_rows(table) >= rows;
         if !has_rows(RANGE_JOIN_ROWS) {
             return false;
         }
@@ -455,9 +459,7 @@ impl Lowering<'_, '_> {
             let Some(at) = table.column_ordinal(*id) else { return false };
             let ty = table.columns[at].ty.ty;
             let shards = f64::from(crate::plan::shards_searched(table, index, 0));
-            has_rows(RANGE_JOIN_ROWS * shards)
-                && bounds(cols[at], ty, true)
-                && bounds(cols[at], ty, false)
+            has_rows(RANGE_JOIN_ROWS * shards) && bounds(cols[at], ty, true) && bounds(cols[at], ty, false)
         })
     }
 
@@ -476,7 +478,9 @@ impl Lowering<'_, '_> {
             self.planner.lookup(left.rel, JoinKind::Inner, on, &left.used)?.cost
         };
         // A semi join keeps the order of the table, and READ COMMITTED can check its rows again.
-        if !self.planner.decisions.is_pinned() && right.input.rows * each.each > self.planner.scanned_rows(left.rel) {
+        if !self.planner.decisions.is_pinned()
+            && right.input.rows * each.each > self.planner.scanned_rows(left.rel)
+        {
             return None;
         }
         let cost = self.planner.by_lookups(right.input, each, rows).cost + right.input.rows;

@@ -53,7 +53,10 @@ impl Lowering<'_, '_> {
             };
             is_repeatable
                 && calls.iter().all(|(_, call)| call.rank().is_some())
-                && self.planner.decisions.decide(Topic::AtLeaseholders, || pays_to_rank(each, last.rows - 1.0))
+                && self
+                    .planner
+                    .decisions
+                    .decide(Topic::AtLeaseholders, || pays_to_rank(each, last.rows - 1.0))
         });
         let ranks_in_shards = request.rows.is_none()
             && ranked.is_some_and(|last| self.planner.can_rank_in_shards(input, partition, last.rows - 1.0));

@@ -108,7 +108,8 @@ impl Lowering<'_, '_> {
         // A semi-join also reads all of these rows, if none matches.
         let all_rows = ApplyUse::Lateral { outer: kind == JoinKind::Left, on: None };
         let mut rescan = Rescan { inner: narrowed, kind: all_rows, conds: Vec::new(), each: 0.0, whole };
-        let trial = self.trial(&rescan.after(Rel::Values { cols: outer.cols(), rows: Vec::new() }), needed)?;
+        let trial =
+            self.trial(&rescan.after(Rel::Values { cols: outer.cols(), rows: Vec::new() }), needed)?;
         let one_run = match trial.as_ref().map(|plan| &plan.kind) {
             Some(PlanKind::Apply { inner, .. }) => inner.cost,
             Some(_) => return Ok(None),

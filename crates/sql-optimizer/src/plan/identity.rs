@@ -105,7 +105,9 @@ pub(crate) fn index_signature(table: &TableDescriptor, index: IndexId) -> u64 {
     let Some(index) = table.index(index).filter(|_| !layout::is_primary_index(table, index)) else {
         return 1;
     };
-    let name = |id: catalog::ColumnId| table.columns.iter().find(|column| column.id == id).map_or("", |it| it.name.as_str());
+    let name = |id: catalog::ColumnId| {
+        table.columns.iter().find(|column| column.id == id).map_or("", |it| it.name.as_str())
+    };
     let mut signature = Fingerprint::new();
     signature.add_text(&index.method.name);
     for key in &index.keys {

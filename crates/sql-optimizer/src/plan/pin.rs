@@ -85,13 +85,19 @@ impl Pin {
     }
 
     /// Why it can fit no statement: a table or an index is gone.
-    pub fn missing(&self, table_by_id: &dyn Fn(DescriptorId) -> Option<Arc<TableDescriptor>>) -> Option<String> {
+    pub fn missing(
+        &self,
+        table_by_id: &dyn Fn(DescriptorId) -> Option<Arc<TableDescriptor>>,
+    ) -> Option<String> {
         let exists = |read: &&PinnedRead| {
             let Some(table) = table_by_id(DescriptorId(read.table)) else { return false };
             let mut public = table.indexes.iter().filter(|index| index.state == IndexState::Public);
             read.index.is_none_or(|wanted| public.any(|index| index_signature(&table, index.id) == wanted))
         };
-        self.reads.iter().find(|read| !exists(read)).map(|read| format!("{} was dropped or changed", read.name))
+        self.reads
+            .iter()
+            .find(|read| !exists(read))
+            .map(|read| format!("{} was dropped or changed", read.name))
     }
 
     /// Why a statement has got another plan, although nothing is [missing](Pin::missing).
@@ -124,7 +130,9 @@ impl Query {
         let mut pending: Vec<&Plan> = self.plans().collect();
         while let Some(plan) = pending.pop() {
             match &plan.kind {
-                PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => add_reads(scan, &mut reads),
+                PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => {
+                    add_reads(scan, &mut reads)
+                }
                 PlanKind::WayOut(plans) => pending.push(&plans.whole),
                 _ => {}
             }
@@ -146,7 +154,8 @@ fn add_reads(scan: &Scan, reads: &mut Vec<PinnedRead>) {
     }
     add(None, format!("table \"{name}\""));
     for index in scan.table.indexes.iter().skip(1) {
-        if index.id == scan.index || scan.search.as_ref().is_some_and(|search| search.source.reads(index.id)) {
+        if index.id == scan.index || scan.search.as_ref().is_some_and(|search| search.source.reads(index.id))
+        {
             let shown = format!("index \"{}\" of table \"{name}\"", index.name);
             add(Some(index_signature(&scan.table, index.id)), shown);
         }

@@ -93,6 +93,9 @@ impl Binder<'_> {
         if all.is_empty() {
             all = super::exactly_once::functions(name);
         }
+        if all.is_empty() {
+            all = self.pin_functions(name)?;
+        }
 
         if all.is_empty() || sql_eval::sql_json::is_internal(name) {
             return Ok(None);

@@ -25,7 +25,9 @@ pub(super) fn entries(
     let extras = &explain.extras;
     let mut all = Vec::new();
     // Logs and the history show plans without a statement.
-    if let Some(pinning) = query.pinning.as_ref().filter(|_| !matches!(explain.statement, Statement::Nothing(_))) {
+    if let Some(pinning) =
+        query.pinning.as_ref().filter(|_| !matches!(explain.statement, Statement::Nothing(_)))
+    {
         let name = if pinning.is_followed { "Pinned Plan" } else { "Ignored Pin" };
         let id = pinning.pin.plan_id.cast_signed().to_string();
         all.push(Entry { name: name.to_owned(), text: Some(id.clone()), item: Item::Text(id) });

@@ -142,6 +142,7 @@ impl Session {
         let memory = Some(Arc::new(self.reserve_portal(portal)?));
         let state = self.statement_state(portal.params.clone())?;
         let query = self.plan_for(Arc::new(query.clone()), &Default::default(), &state)?;
+        portal.plan = Some(query.clone());
         self.pass_cursors(&query, portal, &state)?;
         let (mut sees, mut savepoints) = (None, 0);
         if let Some(tx) = &mut self.tx {
@@ -163,6 +164,7 @@ impl Session {
         let mut cursor = Portal {
             name: Some(name.to_owned()),
             progress: Progress::Open(Box::new(rows)),
+            plan: portal.plan.clone(),
             memory,
             sees,
             savepoints,
@@ -197,6 +199,7 @@ impl Session {
         if matches!(cursor.progress, Progress::New) {
             self.start_for_fetch(&mut cursor).await?;
         }
+        portal.plan.clone_from(&cursor.plan);
         let count = if only_move {
             self.scan(&mut cursor, direction, true, &mut Skip).await?
         } else if run.describe {

@@ -48,6 +48,7 @@ impl Session {
         if !program.may_run_at_leaseholder(&self.parts()?.0.catalog) {
             return Ok(None);
         }
+        portal.plan = Some(query.clone());
         bound.check_privileges()?;
         self.guard_tables(&bound).await?;
         let mut state = self.statement_state(portal.values().clone())?;
