@@ -7,16 +7,22 @@
 //!   work of unknown size ──► paced(): small until it has computed for a while, then bulk
 //! ```
 //!
+//! A role or a database may also have a share of the CPU time: see [`Payer`] and docs/internals/role-limits.md.
+//!
 //! *Guarantees*: A2 and A5 of docs/internals/admission.md. Callers keep A1, A3 and A4, and [`checker`] tests them.
-//! *Not guaranteed*: fairness between sessions. A step that has begun is never interrupted.
+//! *Not guaranteed*: fairness between sessions without a share. A step that has begun is never interrupted.
 //! *Failure*: each wait ends when its future is dropped. No other node can block a wait here.
 //!
 //! It has no threads, and knows neither ranges nor SQL.
 
 pub mod checker;
+mod fair_rate;
 mod paced;
+mod payer;
 mod permits;
+pub mod planted;
 mod rate_limit;
+mod shares;
 #[cfg(test)]
 mod tests;
 mod write_rate;
@@ -26,10 +32,13 @@ use std::sync::Arc;
 
 use base::metrics::Registry;
 
+pub use fair_rate::{FairRate, RateUsage};
 pub use paced::{may_need_permit, wait_for_slice, yield_point};
+pub use payer::{Payer, Terms, Turn, Waiting, charge_so_far, due_turn, payer};
 pub use permits::Permit;
 use permits::{Permits, Queue};
 pub use rate_limit::RateLimit;
+pub use shares::{Share, Shares};
 use write_rate::WriteRate;
 
 /// The keys of one slice of bulk work: a few milliseconds, even if each one needs a seek.
@@ -107,6 +116,19 @@ impl Admission {
         if let Some((_, rate)) = &self.pacing {
             rate.pay(bytes).await;
         }
+    }
+
+    /// Tells the shares of limited roles that somebody else has work here (RL2). Without such roles it is one atomic load.
+    #[inline]
+    pub fn note_work(&self) {
+        if let Some((permits, _)) = &self.pacing {
+            permits.note_work();
+        }
+    }
+
+    /// Whether there was work without a share since the last call, and how many steps wait for a permit.
+    fn take_demand(&self) -> (bool, usize) {
+        self.pacing.as_ref().map_or((true, 0), |(permits, _)| permits.take_demand())
     }
 
     /// Measures how late timers fire while there is bulk work, and sets the number of permits (A2). Never returns.

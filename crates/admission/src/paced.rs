@@ -16,7 +16,7 @@ use crate::{Admission, Permit};
 /// Work is small until it has computed for this long.
 const SMALL: Duration = Duration::from_millis(20);
 /// Bulk work needs a permit each time it has computed for this long. Work that mostly waits then seldom queues.
-const SLICE: Duration = Duration::from_millis(4);
+pub(crate) const SLICE: Duration = Duration::from_millis(4);
 
 thread_local! {
     /// When the poll of paced work that runs in this thread has begun.
@@ -111,7 +111,10 @@ impl Admission {
         loop {
             let running = poll_fn(|cx| match permit.take() {
                 None if meter.needs_permit() => Poll::Ready(None),
-                permit => meter.poll(work.as_mut(), permit, cx).map(Some),
+                permit => {
+                    self.note_work();
+                    meter.poll(work.as_mut(), permit, cx).map(Some)
+                }
             });
             if let Some(output) = running.await {
                 return output;

@@ -15,6 +15,7 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
@@ -37,6 +38,8 @@ const REMEMBERED: Duration = Duration::from_millis(250);
 const REST_MAX: Duration = Duration::from_millis(50);
 /// How long a permit is kept for work that was called.
 const CALL_EXPIRES: Duration = Duration::from_millis(50);
+/// So many polls between two looks of the shares are work of another client. A single one is often a timer.
+const OTHER_POLLS: u32 = 2;
 
 /// The permits of a node.
 pub(crate) struct Permits {
@@ -44,6 +47,8 @@ pub(crate) struct Permits {
     state: Mutex<State>,
     /// Wakes [`Permits::watch_timers`].
     wanted: Notify,
+    /// Polls of work without a share, up to [`OTHER_POLLS`]. Only a share resets it, so usually nobody writes it.
+    other_polls: AtomicU32,
     limit: Gauge,
     waited: Histogram,
     rests: Counter,
@@ -96,6 +101,7 @@ impl Permits {
             workers,
             state: Mutex::new(State { limit: workers, ..State::default() }),
             wanted: Notify::new(),
+            other_polls: AtomicU32::new(OTHER_POLLS),
             limit,
             waited: metrics.histogram(
                 "admission_wait_seconds",
@@ -108,6 +114,18 @@ impl Permits {
                 "Pauses of 5 ms in all bulk work, because the process lacked CPU.",
             ),
         }
+    }
+
+    #[inline]
+    pub fn note_work(&self) {
+        if self.other_polls.load(Ordering::Relaxed) < OTHER_POLLS && !crate::payer::has_payer() {
+            self.other_polls.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    pub fn take_demand(&self) -> (bool, usize) {
+        let waiters: usize = self.state.lock().queued.iter().map(BTreeMap::len).sum();
+        (self.other_polls.swap(0, Ordering::Relaxed) >= OTHER_POLLS, waiters)
     }
 
     pub async fn take(self: &Arc<Self>, queue: Queue) -> Permit {

@@ -5,10 +5,16 @@
 //!     ├─ session 1 ── statement (bytes_max of its own)
 //!     └─ session 2 ── write buffer
 //! ```
-//! A reservation counts in its account and in every ancestor. Dropping it releases the bytes.
+//! A reservation counts in its account and in every ancestor. Dropping it releases the bytes. Across the tree, the
+//! sessions of a role or a database may share a [`Quota`]. Temporary files are counted in the same way.
+
+mod quota;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+pub use quota::Quota;
+use quota::Quotas;
 
 /// The reservation would exceed a budget.
 #[derive(Debug, Clone, thiserror::Error, PartialEq, Eq)]
@@ -18,6 +24,8 @@ pub struct OutOfMemory {
     pub account: &'static str,
     /// Its budget in bytes.
     pub bytes_max: u64,
+    /// The label of the budget, if it is a [`Quota`] of that account.
+    pub quota: Option<Arc<str>>,
 }
 
 /// A budget of bytes. Cheap to clone; all clones share one budget.
@@ -30,17 +38,51 @@ struct Node {
     bytes_max: u64,
     used: AtomicU64,
     parent: Option<Account>,
+    quotas: Quotas,
+    /// See [`Account::session`].
+    overdraft_bytes: u64,
+    disk: Option<Account>,
+}
+
+impl Node {
+    fn new(name: &'static str, bytes_max: u64, parent: Option<Account>) -> Node {
+        let (used, quotas) = (AtomicU64::new(0), Quotas::default());
+        Node { name, bytes_max, used, parent, quotas, overdraft_bytes: 0, disk: None }
+    }
+
+    fn sub(&self, bytes: u64) {
+        self.used.fetch_sub(bytes, Ordering::Relaxed);
+        self.quotas.shrink(&self.used);
+    }
 }
 
 impl Account {
     /// An account without a parent.
     pub fn root(name: &'static str, bytes_max: u64) -> Account {
-        Account(Arc::new(Node { name, bytes_max, used: AtomicU64::new(0), parent: None }))
+        Account(Arc::new(Node::new(name, bytes_max, None)))
     }
 
     /// A child of this account. Bytes reserved there count here too.
     pub fn child(&self, name: &'static str, bytes_max: u64) -> Account {
-        Account(Arc::new(Node { name, bytes_max, used: AtomicU64::new(0), parent: Some(self.clone()) }))
+        Account(Arc::new(Node::new(name, bytes_max, Some(self.clone()))))
+    }
+
+    /// The child for a session, whose temporary files count in `disk`. While it has at most `overdraft_bytes`, it may
+    /// exceed the budget of this account by as much.
+    pub fn session(&self, bytes_max: u64, overdraft_bytes: u64, disk: Account) -> Account {
+        let mut node = Node::new("session", bytes_max, Some(self.clone()));
+        (node.overdraft_bytes, node.disk) = (overdraft_bytes, Some(disk));
+        Account(Arc::new(node))
+    }
+
+    /// The account of the temporary files of the session that this one belongs to.
+    pub fn disk(&self) -> Option<&Account> {
+        self.0.disk.as_ref().or_else(|| self.0.parent.as_ref()?.disk())
+    }
+
+    /// Replaces the quotas in which its bytes count. Those that are reserved now move, even if they do not fit.
+    pub fn set_quotas(&self, quotas: Vec<Arc<Quota>>) {
+        self.0.quotas.replace(quotas, &self.0.used);
     }
 
     /// Bytes that are reserved now.
@@ -68,17 +110,22 @@ impl Account {
         Ok(reservation)
     }
 
-    fn add(&self, bytes: u64) -> Result<(), OutOfMemory> {
+    fn add(&self, bytes: u64, overdraft_bytes: u64) -> Result<(), OutOfMemory> {
         let node = &*self.0;
-        let before = node.used.fetch_add(bytes, Ordering::Relaxed);
-        if before.saturating_add(bytes) > node.bytes_max {
-            node.used.fetch_sub(bytes, Ordering::Relaxed);
-            return Err(OutOfMemory { account: node.name, bytes_max: node.bytes_max });
+        let used = node.used.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
+        if used > node.bytes_max.saturating_add(overdraft_bytes) {
+            node.sub(bytes);
+            return Err(OutOfMemory { account: node.name, bytes_max: node.bytes_max, quota: None });
+        }
+        if let Err(e) = node.quotas.grow(&node.used, node.name) {
+            node.sub(bytes);
+            return Err(e);
         }
         if let Some(parent) = &node.parent
-            && let Err(e) = parent.add(bytes)
+            && let Err(e) =
+                parent.add(bytes, if used <= node.overdraft_bytes { node.overdraft_bytes } else { 0 })
         {
-            node.used.fetch_sub(bytes, Ordering::Relaxed);
+            node.sub(bytes);
             return Err(e);
         }
         Ok(())
@@ -87,7 +134,7 @@ impl Account {
     fn sub(&self, bytes: u64) {
         let mut account = Some(self);
         while let Some(Account(node)) = account {
-            node.used.fetch_sub(bytes, Ordering::Relaxed);
+            node.sub(bytes);
             account = node.parent.as_ref();
         }
     }
@@ -114,7 +161,7 @@ impl Reservation {
         if bytes == 0 {
             return Ok(());
         }
-        self.account.add(bytes)?;
+        self.account.add(bytes, 0)?;
         self.bytes += bytes;
         Ok(())
     }
@@ -152,12 +199,43 @@ mod tests {
         let a = node.child("a", 80);
         let b = node.child("b", 80);
         let held = a.reserve(70).expect("fits both");
-        assert_eq!(a.reserve(20).map(|r| r.bytes()), Err(OutOfMemory { account: "a", bytes_max: 80 }));
-        assert_eq!(b.reserve(40).map(|r| r.bytes()), Err(OutOfMemory { account: "node", bytes_max: 100 }));
+        assert_eq!(
+            a.reserve(20).map(|r| r.bytes()),
+            Err(OutOfMemory { account: "a", bytes_max: 80, quota: None })
+        );
+        assert_eq!(
+            b.reserve(40).map(|r| r.bytes()),
+            Err(OutOfMemory { account: "node", bytes_max: 100, quota: None })
+        );
         assert_eq!((node.used(), a.used(), b.used()), (70, 70, 0));
         drop(held);
         assert_eq!((node.used(), a.used()), (0, 0));
         let whole = b.reserve(80).expect("all is free again");
         assert_eq!(whole.bytes(), 80);
+    }
+
+    #[test]
+    fn a_quota_counts_what_its_accounts_had_before_it() {
+        let node = Account::root("node", 100);
+        let (a, b, role) = (node.child("a", 80), node.child("b", 80), Quota::new("role".into(), 50));
+        let held = a.reserve(40).expect("fits");
+        a.set_quotas(vec![role.clone()]);
+        b.set_quotas(vec![role.clone()]);
+        assert_eq!(b.reserve(20).expect_err("exceeds it").quota.as_deref(), Some("role"));
+        assert_eq!((role.used(), role.refusals(), b.used(), node.used()), (40, 1, 0, 40));
+        drop(held);
+        let _held = b.reserve(50).expect("all is free again");
+        b.set_quotas(Vec::new());
+        assert_eq!(role.used(), 0);
+    }
+
+    #[test]
+    fn only_a_small_session_may_overdraw() {
+        let (node, disk) = (Account::root("node", 100), Account::root("disk", 100));
+        let _all = node.reserve(100).expect("fits");
+        assert!(node.session(80, 0, disk.clone()).reserve(1).is_err());
+        let statement = node.session(80, 10, disk).child("statement", 80);
+        assert!(statement.reserve(10).is_ok() && statement.reserve(11).is_err());
+        assert!(statement.disk().is_some() && node.disk().is_none());
     }
 }

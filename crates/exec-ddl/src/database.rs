@@ -6,6 +6,8 @@ use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::error::denied;
+use exec_state::limits::LimitKind;
 use exec_state::settings::is_for_superusers;
 use exec_state::state::identity::check_setting;
 use sql::statement::{AlterDatabase, NameChange};
@@ -121,7 +123,22 @@ impl Ddl<'_> {
         };
         match setting {
             None => {
-                next.values.retain(|(name, _)| is_for_superusers(name) && !self.rights().user.unrestricted)
+                let is_guarded = |name: &str| is_for_superusers(name) || LimitKind::named(name).is_some();
+                next.values.retain(|(name, _)| is_guarded(name) && !self.rights().user.unrestricted)
+            }
+            Some(setting) if let Some(limit) = LimitKind::named(setting) => {
+                if !self.rights().user.unrestricted {
+                    return Err(denied(format!("permission denied to set parameter \"{}\"", limit.name())));
+                }
+                next.values.retain(|(name, _)| name != limit.name());
+                if let Some(text) = value.map(|value| value.join(", ")) {
+                    if database.is_none() && role.is_none() {
+                        return Err(limit.misplaced());
+                    }
+                    self.node.require_version(Version::RELEASE_0_5, "a limit of a role or a database")?;
+                    limit.parse(&text)?;
+                    next.values.push((limit.name().to_owned(), text));
+                }
             }
             Some(setting) => {
                 let text = value.map(|value| value.join(", "));

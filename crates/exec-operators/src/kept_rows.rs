@@ -94,7 +94,9 @@ impl KeptRows {
             });
             (first, start, bytes) = (next, encoded.len(), 0);
             if start as u64 >= WRITTEN_PAGES.get() * page_bytes || next == self.len {
-                self.file.append(std::mem::take(&mut encoded), node, &self.session.counters).await?;
+                self.file
+                    .append(std::mem::take(&mut encoded), node, &self.session, &self.session.counters)
+                    .await?;
                 start = 0;
             }
         }

@@ -46,7 +46,9 @@ impl Run {
     }
 
     async fn flush(&mut self, cx: &Cx<'_>) -> Result<()> {
-        self.file.append(std::mem::take(&mut self.buffer), cx.node, cx.counters()).await?;
+        self.file
+            .append(std::mem::take(&mut self.buffer), cx.node, &cx.state.session.shared, cx.counters())
+            .await?;
         cx.yield_point().await
     }
 

@@ -62,8 +62,11 @@ pub(crate) fn with_room<'a, T: 'a>(next: proto::BoxFuture<'a, T>) -> proto::BoxF
     }
 }
 
-/// [`admission::yield_point`] for code that may run inside of a [`Deep`].
+/// [`admission::yield_point`] for code that may run inside of a [`Deep`]. A limited role waits here for its share (RL4).
 pub async fn yield_point() {
+    if let Some(turn) = admission::due_turn() {
+        turn.await;
+    }
     if DESCENT.get().is_none_or(|descent| Instant::now() >= descent.yields_from) {
         admission::yield_point().await;
     }

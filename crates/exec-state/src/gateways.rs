@@ -80,6 +80,12 @@ pub trait Gateways: Announcer {
     /// The history of each other node.
     fn history(&self, query: history::Query) -> BoxFuture<'_, Gathered<Vec<(NodeId, history::Excerpt)>>>;
 
+    /// What each other node has counted for the limits of roles and databases.
+    fn limits(&self) -> BoxFuture<'_, Gathered<Vec<(NodeId, Vec<crate::limits::LimitUsage>)>>>;
+
+    /// Makes all other nodes read the catalog, because limits have changed. Waits for those that answer.
+    fn refresh_limits(&self) -> BoxFuture<'_, ()>;
+
     /// The COPY statements of all other nodes.
     fn copies(&self) -> BoxFuture<'_, Gathered<Vec<CopyStatus>>>;
 }

@@ -42,6 +42,7 @@ pub mod key_sums;
 pub mod kv;
 pub mod large_object_store;
 mod layout_cache;
+pub mod limits;
 pub mod locks;
 pub mod login;
 pub mod node;

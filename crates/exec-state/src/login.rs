@@ -14,6 +14,7 @@ use security::scram::Verifier;
 use crate::api::Startup;
 use crate::audit::{Class, Classes, Event, Record};
 use crate::error::denied;
+use crate::limits::LimitKind;
 use crate::node::Node;
 use crate::settings::{Identity, Settings};
 use crate::state::identity::{check_setting, role_to_set};
@@ -197,7 +198,8 @@ impl Node {
         if let Some(limit) = self.config.slow_after {
             settings.set_default("log_min_duration_statement", &limit.as_millis().to_string())?;
         }
-        for (name, value) in stored.iter().flat_map(|defaults| &defaults.values).chain(given) {
+        let defaults = stored.iter().flat_map(|defaults| &defaults.values);
+        for (name, value) in defaults.filter(|(name, _)| LimitKind::named(name).is_none()).chain(given) {
             settings.set_default(name, value)?;
         }
         for (name, value) in &self.config.shown_settings {

@@ -156,6 +156,8 @@ pub struct Node {
     pub sequences: Arc<Sequences>,
     pub channels: Channels,
     pub advisory: Arc<Manager>,
+    /// The CPU time of limited roles and databases.
+    pub shares: Arc<admission::Shares>,
     pub(crate) gateways: OnceLock<Arc<dyn Gateways>>,
     pub(crate) past: OnceLock<Arc<history::History>>,
     pub counters: Counters,
@@ -294,6 +296,10 @@ impl Node {
         let durable_jobs = ::jobs::Jobs::new(parts.coordinator.clone(), parts.env.clone(), registry);
         let node = Arc::new(Node {
             durable_jobs,
+            shares: admission::Shares::new(
+                parts.coordinator.settings().admission.clone(),
+                parts.env.cpu().clone(),
+            ),
             services: OnceLock::new(),
             runs_builds: AtomicBool::new(false),
             is_draining: tokio::sync::watch::Sender::new(false),
@@ -459,6 +465,7 @@ impl Node {
         session.table_locks.end_transaction();
         session.builds.end_transaction(false);
         self.keep_counts(session);
+        self.catalog.limits.leave(session);
         if let Some(publisher) = self.publisher() {
             publisher.end_session(session.pid);
         }

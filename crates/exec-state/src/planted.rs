@@ -107,6 +107,10 @@ base::planted_bugs! {
     RoutineIgnoresTypes,
     /// Against PC1: a routine's plan outlives a change of the row type of a `record` variable or a parameter.
     PlanIgnoresVariables,
+    /// Against RL1: an open session keeps the limits of its login.
+    LimitsOnlyAtLogin,
+    /// Against RL7: the stored bytes grow only by measurements.
+    StorageForgetsCommits,
     /// Against PC3: the plan of a text with `'now'` serves the next statement with that text.
     PlanKeepsMoment,
 }

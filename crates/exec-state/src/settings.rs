@@ -285,6 +285,7 @@ static DEFINITIONS: &[Definition] = &[
     s("tcp_keepalives_interval", "10", Kind::Seconds, "Sets the seconds between TCP keepalives. 0 uses the system default."),
     s("tcp_user_timeout", "0", Kind::Millis(0), "Sets how long sent data may stay unacknowledged before the session ends. 0 uses the system default."),
     s("temp_buffers", "8MB", Kind::Kilobytes, "Accepted and ignored.").in_unit(&units::BLOCKS),
+    s("temp_file_limit", "-1", Kind::Int(-1, i32::MAX as i64), "Limits the total size of the temporary files of the session's sorts, hash tables and cursors. -1 means no limit.").in_unit(&units::MEMORY),
     s("temp_tablespaces", "", Kind::Text, "Accepted and ignored."),
     r("TimeZone", "UTC", Kind::Special, "Sets the time zone for displaying and interpreting time stamps."),
     s("timezone_abbreviations", "Default", Kind::Text, "Accepted and ignored."),
@@ -742,6 +743,11 @@ impl Settings {
     /// A boolean setting.
     pub fn is_on(&self, name: &str) -> bool {
         self.get(name).is_some_and(|v| v == "on")
+    }
+
+    /// temp_file_limit in kilobytes, unless it is off.
+    pub(crate) fn temp_file_limit(&self) -> Option<u64> {
+        u64::try_from(units::MEMORY.parse(&self.get("temp_file_limit")?).ok()?).ok()
     }
 
     /// A memory setting in bytes.

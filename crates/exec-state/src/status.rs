@@ -18,6 +18,7 @@ impl Node {
             let is_active = activity.state == "active";
             let wait = match self.waits.wait_event(session.pid, session.txn().filter(|_| is_active)) {
                 Some(event) => Some(("Lock", event)),
+                None if let Some(wait) = session.limit_wait() => Some(wait),
                 None if activity.awaits_job => Some(("IPC", "JobCompletion")),
                 None if session.connection.is_replication => Some(system_views::WALSENDER_WAIT),
                 None => (!is_active).then_some(("Client", "ClientRead")),

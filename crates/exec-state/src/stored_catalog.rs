@@ -69,6 +69,8 @@ pub struct StoredCatalog {
     versions: AtomicU64,
     /// See [`StoredCatalog::has_audited_tables`].
     audited: AtomicBool,
+    /// The limits of roles and databases in the newest snapshot. Lock `snapshots` first.
+    pub(crate) limits: crate::limits::Limits,
 }
 
 impl StoredCatalog {
@@ -84,6 +86,7 @@ impl StoredCatalog {
             ids: Mutex::default(),
             versions: AtomicU64::new(0),
             audited: AtomicBool::new(false),
+            limits: Default::default(),
         })
     }
 
@@ -130,6 +133,7 @@ impl StoredCatalog {
                 apply_statistics(&mut snapshots[0], *table, statistics);
             }
             self.audited.store(snapshot.has_audited_tables(), Ordering::Release);
+            self.limits.follow(snapshot);
         }
         if snapshots.len() > SNAPSHOTS_KEPT.get()
             && let Some(oldest) = snapshots.pop_back()

@@ -78,11 +78,13 @@ pub fn gather<'a>(
             Topic::WaitingSessions => {
                 report.sessions = node.statuses().await;
                 node.add_remote_waits(&mut report.sessions, session.pid).await;
+                node.add_remote_limit_waits(&mut report.sessions).await;
             }
             Topic::QueryIds => {
                 let ids = report.sessions.iter().filter_map(|it| Some((it.pid, query_id(&it.query)?)));
                 report.query_ids = ids.collect();
             }
+            Topic::Limits => report.limits = crate::limits::rows(session).await?,
             Topic::Locks => {
                 session.measure(Measurement::Locks).await?;
                 report.locks = session.measurements(|known| known.locks.clone());

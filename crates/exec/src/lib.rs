@@ -49,6 +49,7 @@ pub use catalog::keys::{
 pub use exec_operators::dml::replica::{ReplicaChanges, RowAddress, RowKey, has_replica_triggers};
 pub use exec_operators::index_check;
 pub use exec_state::copy_progress::{CopyCounts, CopyProgress, CopyStatus};
+pub use exec_state::limits::LimitUsage;
 pub use exec_state::past_visibility;
 pub use exec_state::plan_pins;
 pub use exec_state::table_reports;

@@ -255,6 +255,7 @@ where
         let shared = self.shared.clone();
         // A long computation keeps this task from noticing these events by itself. Its statement sees the handle.
         let is_abandoned = || {
+            admission::charge_so_far();
             if base::long_polls::is_long() {
                 if terminate.is_cancelled() {
                     shared.cancel.terminate(exec::cancel::Reason::Shutdown);
@@ -266,7 +267,12 @@ where
         };
         loop {
             let frame = self.next_frame().await?;
-            watch(&is_abandoned, std::pin::pin!(admission.paced(std::pin::pin!(self.handle(frame))))).await?;
+            {
+                let handling = std::pin::pin!(self.handle(frame));
+                let mut paced = std::pin::pin!(admission.paced(handling));
+                let metered = std::future::poll_fn(|cx| shared.metered(|| paced.as_mut().poll(cx)));
+                watch(&is_abandoned, std::pin::pin!(metered)).await?;
+            }
             if self.sink.is_full() {
                 self.sink.flush().await?;
             }

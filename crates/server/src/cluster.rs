@@ -35,6 +35,7 @@ pub mod inspection;
 mod job_peers;
 pub mod join_service;
 pub(crate) mod leaders;
+mod limited_calls;
 pub mod measurement;
 pub mod membership;
 mod node_heartbeats;

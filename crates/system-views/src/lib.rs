@@ -30,6 +30,7 @@ mod information_schema;
 mod inheritance;
 mod key_values;
 mod legacy_objects;
+mod limits;
 mod locks;
 mod past;
 mod plan_pins;
@@ -136,6 +137,7 @@ impl VirtualTable {
         match self.table.name {
             "pg_class" if uses("relpages") => &[Topic::Sizes],
             "pg_sequences" if uses("last_value") => &[Topic::Sequences],
+            "holdfast_limits" => &[Topic::Limits],
             "pg_locks" => &[Topic::Locks],
             "pg_replication_slots" => &[Topic::Slots(SlotView::Slots)],
             "pg_stat_replication" => &[Topic::Slots(SlotView::Senders)],
@@ -195,6 +197,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     copies::TABLES,
     information_schema::TABLES,
     inheritance::TABLES,
+    limits::TABLES,
     locks::TABLES,
     past::TABLES,
     plan_pins::TABLES,

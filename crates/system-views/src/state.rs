@@ -138,6 +138,8 @@ pub enum Topic {
     WaitingSessions,
     /// The fingerprints of the statements of the sessions that were gathered before.
     QueryIds,
+    /// The limits of roles and databases.
+    Limits,
     /// The locks.
     Locks,
     /// The progress of index builds.
@@ -184,6 +186,8 @@ pub struct ClusterReport {
     pub query_ids: HashMap<i32, u64>,
     /// The records of a view of the history, as the current user may see them. See [`crate::history_kind`].
     pub history: Vec<(NodeId, history::Record)>,
+    /// The rows of holdfast_limits for the current user.
+    pub limits: Vec<Vec<datum::Datum>>,
     /// The locks.
     pub locks: Arc<Vec<Lock>>,
     /// The index builds.

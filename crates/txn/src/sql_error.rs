@@ -65,8 +65,11 @@ pub fn serialization_failure() -> Error {
     .hint(SERIALIZABLE_HINT)
 }
 
-/// A memory budget is used up.
+/// A memory budget is used up, or a limit of a role or a database.
 pub fn out_of_memory(error: OutOfMemory) -> Error {
+    if let Some(limit) = &error.quota {
+        return Error::new(code::CONFIGURATION_LIMIT_EXCEEDED, format!("{limit} is exceeded"));
+    }
     Error::new(code::OUT_OF_MEMORY, "out of memory").detail(error.to_string())
 }
 

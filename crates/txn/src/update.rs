@@ -89,7 +89,13 @@ impl Coordinator {
             }
             result
         };
-        let task = self.env.spawn("update-row", round_trips::inherit(trace::within(Kind::Commit, updating)));
+        let task = {
+            let updating = round_trips::inherit(trace::within(Kind::Commit, updating));
+            match admission::payer() {
+                Some(payer) => self.env.spawn("update-row", payer.scope(updating)),
+                None => self.env.spawn("update-row", updating),
+            }
+        };
         let mut result = task.await.unwrap_or_else(|error| {
             Err(Error::unknown(txn.id, format!("the task of the update has failed: {error}")))
         });

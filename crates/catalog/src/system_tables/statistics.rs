@@ -26,6 +26,10 @@ system_tables! { PG_CATALOG:
         started TimestampTz, ended TimestampTz, job_id Int8, status Text, fraction_completed Float8,
         error Text, schedule_id Int8,
     }
+    HOLDFAST_LIMITS = holdfast_limits(12987) {
+        rolname Name, datname Name, name Text, value Int8, node_id Int8, used Int8, waiting Int8, waits Int8,
+        wait_seconds Float8, refusals Int8,
+    }
     HOLDFAST_METRIC_HISTORY = holdfast_metric_history(12970) {
         recorded_at TimestampTz, node_id Int8, interval_time Float8, statements Int8, errors Int8,
         retries Int8, p50_exec_time Float8, p99_exec_time Float8, cpu_time Float8, cpus Float8,

@@ -41,7 +41,7 @@ impl Backlog {
         let blocks = self.0.get_or_insert_with(empty);
         let len = block.bytes.len();
         if len > 0 {
-            blocks.file.append(block.bytes, node, &session.counters).await?;
+            blocks.file.append(block.bytes, node, session, &session.counters).await?;
             blocks.unread.push_back((len, block.tables));
         }
         Ok(())

@@ -67,7 +67,6 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     ignored("md5_password_warnings", "on", Kind::Bool),
     ignored("recursive_worktable_factor", "10", Kind::Real),
     ignored("stats_fetch_consistency", "none", Kind::Enum(&["none", "cache", "snapshot"])),
-    ignored("temp_file_limit", "-1", Kind::Int(-1, MAX)).in_unit(&MEMORY),
     ignored("track_counts", "on", Kind::Bool),
     ignored("track_functions", "none", Kind::Enum(&["none", "pl", "all"])),
     ignored("track_io_timing", "off", Kind::Bool),

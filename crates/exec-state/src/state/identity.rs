@@ -9,6 +9,7 @@ use datum::{Error, Result};
 
 use super::StatementSession;
 use crate::error::denied;
+use crate::limits::LimitKind;
 use crate::settings::{Identity, Role, is_for_superusers, parse_bool};
 
 /// Whether the right to change a setting depends on the catalog.
@@ -18,6 +19,9 @@ pub fn depends_on_catalog(name: &str) -> bool {
 
 /// Returns 42501 or 55P02 if the current user may not give a setting this value.
 pub fn check_setting(rights: &Rights, secure: bool, name: &str, value: Option<&str>) -> Result<()> {
+    if let Some(limit) = LimitKind::named(name) {
+        return Err(limit.misplaced());
+    }
     if is_for_superusers(name) && !rights.user.unrestricted {
         return Err(denied(format!("permission denied to set parameter \"{}\"", name.to_ascii_lowercase())));
     }

@@ -205,7 +205,7 @@ impl SessionShared {
         let excess_bytes = self.notices.lock().newest_bytes.saturating_sub(2 * BLOCK_BYTES.get());
         let _copies = memory.reserve(3 * excess_bytes as u64).map_err(out_of_memory)?;
         let (block, bytes) = self.notices.lock().encode_newest(file.size());
-        file.append(bytes, node, &self.counters).await?;
+        file.append(bytes, node, self, &self.counters).await?;
         // Only the statement adds notices, and it has waited here.
         let mut notices = self.notices.lock();
         notices.truncate(block.positions.start);

@@ -9,11 +9,22 @@ use datum::{Datum, Result};
 use sql_eval::recent;
 
 use super::Tx;
+use crate::limits::LimitKind;
 use crate::node::Node;
 
 impl Tx {
     /// Returns 55000 if a node of the cluster may be unable to read a descriptor that the transaction has written.
     pub(super) fn check_cluster_version(&self, node: &Node) -> Result<()> {
+        if node.version.is_active(Version::RELEASE_0_5) {
+            return Ok(());
+        }
+        for descriptor in self.changed().filter_map(|id| self.catalog.get(id)) {
+            if let Descriptor::Settings(settings) = descriptor
+                && settings.values.iter().any(|(name, _)| LimitKind::named(name).is_some())
+            {
+                node.require_version(Version::RELEASE_0_5, "a limit of a role or a database")?;
+            }
+        }
         if node.version.is_active(Version::RELEASE_0_4) {
             return Ok(());
         }

@@ -73,6 +73,12 @@ pub struct SessionShared {
     pub cancel: CancelHandle,
     /// Counts its prepared statements and cursors. The session enforces their limit.
     pub kept_memory: base::memory::Account,
+    /// Counts its temporary files.
+    pub(crate) temp_disk: base::memory::Account,
+    /// Those of them that `temp_file_limit` bounds: all but those of its write buffer.
+    pub(super) spill_files: base::memory::Account,
+    /// Only a client's session has them, and a superuser's has none.
+    pub(crate) limits: OnceLock<Arc<crate::limits::SessionLimits>>,
     activity: Mutex<Activity>,
     /// See [`SessionShared::is_audited`].
     audited: AtomicBool,
@@ -201,6 +207,7 @@ impl SessionShared {
         table_locks: table_locks::SessionLocks,
     ) -> SessionShared {
         settings.apply_to(&startup.socket);
+        let temp_disk = base::memory::Account::root("temporary files", u64::MAX);
         SessionShared {
             pid,
             secret,
@@ -217,6 +224,9 @@ impl SessionShared {
             started,
             cancel: CancelHandle::new(),
             kept_memory: base::memory::Account::root("what a session keeps", u64::MAX),
+            spill_files: temp_disk.child("files of statements", u64::MAX),
+            temp_disk,
+            limits: OnceLock::new(),
             activity: Mutex::new(Activity { state: "idle", state_change: started, ..Activity::default() }),
             audited: AtomicBool::new(settings.cached().audit != Classes::default()),
             settings_generation: AtomicU64::new(settings.generation),
@@ -261,8 +271,10 @@ impl SessionShared {
 
     /// A notification from this session on a channel of its database. Its memory counts until the transaction ends.
     pub fn notification(&self, node: &Node, channel: &str, payload: &str) -> datum::Result<Notification> {
-        let first =
-            || node.memory.child("NOTIFY in one transaction", node.config.session_bytes_max).reservation();
+        let first = || match self.limits.get() {
+            Some(limits) => limits.notify_memory.reservation(),
+            None => node.notify_memory().reservation(),
+        };
         let bytes = (size_of::<Notification>() + channel.len() + payload.len()) as u64;
         self.notifications
             .notification_memory

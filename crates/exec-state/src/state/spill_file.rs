@@ -5,10 +5,14 @@
 
 use std::sync::Arc;
 
+use base::memory::Reservation;
 use datum::{Error, Result};
+use parking_lot::Mutex;
 use system_views::Counter;
 
+use super::SessionShared;
 use crate::counters::SessionCounters;
+use crate::error::out_of_memory;
 use crate::node::Node;
 
 /// A temporary file that grows at its end. It is created by the first write.
@@ -18,11 +22,13 @@ pub struct SpillFile {
     kind: &'static str,
     file: Option<Arc<txn::TempFile>>,
     len: u64,
+    /// Its size, in the account of its session.
+    reserved: Option<Arc<Mutex<Reservation>>>,
 }
 
 impl SpillFile {
     pub fn new(kind: &'static str) -> SpillFile {
-        SpillFile { kind, file: None, len: 0 }
+        SpillFile { kind, file: None, len: 0, reserved: None }
     }
 
     /// Its size in bytes.
@@ -34,6 +40,7 @@ impl SpillFile {
         &mut self,
         mut bytes: Vec<u8>,
         node: &Node,
+        session: &SessionShared,
         counters: &SessionCounters,
     ) -> Result<()> {
         if bytes.is_empty() {
@@ -42,6 +49,7 @@ impl SpillFile {
         if !node.coordinator.settings().temp_room.is_there() {
             return Err(io(std::io::ErrorKind::StorageFull.into()));
         }
+        self.reserve(bytes.len() as u64, session)?;
         let file = match &self.file {
             Some(file) => file.clone(),
             None => self.file.insert(Arc::new(create(self.kind, node).await?)).clone(),
@@ -52,6 +60,19 @@ impl SpillFile {
         counters.add(Counter::TempBytes, count);
         self.len += count;
         Ok(())
+    }
+
+    /// Returns 53400 above `temp_file_limit` or a `temp_disk_limit`.
+    fn reserve(&mut self, bytes: u64, session: &SessionShared) -> Result<()> {
+        let files = &session.spill_files;
+        if let Some(kilobytes) = session.settings().temp_file_limit()
+            && files.used() + bytes > kilobytes * 1024
+        {
+            let message = format!("temporary file size exceeds temp_file_limit ({kilobytes}kB)");
+            return Err(Error::new(datum::error::sqlstate::CONFIGURATION_LIMIT_EXCEEDED, message));
+        }
+        let reserved = self.reserved.get_or_insert_with(|| Arc::new(Mutex::new(files.reservation())));
+        reserved.lock().grow(bytes).map_err(out_of_memory)
     }
 
     pub async fn read(&self, at: u64, count: usize, node: &Node) -> Result<Vec<u8>> {

@@ -63,6 +63,8 @@ pub struct Tx {
     pub open_objects: OpenObjects,
     /// Its last COPY FROM, which pg_stat_progress_copy shows again during a private load.
     pub last_copy: Option<Box<system_views::CopyStatus>>,
+    /// Set once the limits of its session have admitted its commit.
+    pub committing: Option<Box<crate::limits::Committing>>,
 }
 
 /// What a transaction notes about its table locks. The locks themselves belong to its session.
@@ -186,6 +188,7 @@ impl Tx {
             order: StatementOrder::default(),
             open_objects: OpenObjects::default(),
             last_copy: None,
+            committing: None,
         }
     }
 
@@ -230,7 +233,9 @@ impl Tx {
             self.put(key, value)?;
         }
         let (mut has_schedules, mut lacks_choices) = (false, false);
+        let mut limits_before = 0;
         if self.has_ddl() {
+            limits_before = node.catalog.limits.generation();
             self.check_cluster_version(node)?;
             let lacks = |descriptor| crate::older_definitions::lacks_choices(&self.catalog, descriptor);
             lacks_choices = self.changed().filter_map(|id| self.catalog.get(id)).any(lacks);
@@ -263,6 +268,12 @@ impl Tx {
         }
         if let Some(catalog) = published {
             node.catalog.keep(&catalog);
+            if node.catalog.limits.generation() != limits_before
+                && let Some(gateways) = node.gateways.get()
+            {
+                // A node whose statements are all long would not read the catalog by itself (RL1).
+                gateways.refresh_limits().await;
+            }
             node.garbage.notify_one();
             if lacks_choices {
                 node.older_definitions.notify_one();

@@ -6,6 +6,7 @@ use base::memory::Reservation;
 use datum::error::sqlstate;
 use datum::interrupt::Interrupt;
 use datum::{Datum, Error, Result};
+use exec_state::error::out_of_memory;
 
 use super::Session;
 use super::portal::{Portal, Prepared};
@@ -33,7 +34,8 @@ impl Session {
         if base::heap::is_too_much(kept.used()) {
             return Err(refused(Interrupt::OutOfMemory.into()));
         }
-        let reserved = kept.reserve(FIXED_BYTES + bytes).ok().filter(|own| kept.used() - own.bytes() < limit);
+        let reserved = kept.reserve(FIXED_BYTES + bytes).map_err(|error| refused(out_of_memory(error)))?;
+        let reserved = Some(reserved).filter(|own| kept.used() - own.bytes() < limit);
         reserved.ok_or_else(|| {
             let message = format!(
                 "out of memory: the prepared statements and cursors of a session are limited to {limit} bytes"

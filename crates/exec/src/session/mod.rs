@@ -33,6 +33,7 @@ mod replay;
 mod replica;
 mod replica_identity;
 mod replication;
+mod role_limits;
 mod routine_settings;
 mod run;
 mod statement_cache;
@@ -177,6 +178,7 @@ impl Session {
         let Login { database, settings, limits } = node.login(startup).await?;
         let session = Session::logged_in(node, startup, (backend_pid, secret), &database, settings);
         session.node.enter(&session.shared);
+        session.node.limit_session(&session.shared, &session.memory);
         // The session is listed before it counts, so two logins at once cannot both take the last place.
         let node = session.node.clone();
         node.check_connections(startup, database.id, limits).await?;
@@ -204,7 +206,7 @@ impl Session {
             SessionLocks::new(node.advisory.clone(), backend_pid),
             ::table_locks::SessionLocks::new(node.table_locks.clone(), backend_pid, database.id.0),
         ));
-        let memory = node.memory.child("session", node.config.session_bytes_max);
+        let memory = node.session_memory(&shared);
         let tid_memory = memory.child("ctid", node.config.session_bytes_max / 2).reservation();
         let numbers = TidNumbers::new(
             (node.now().cast_unsigned() << 20) ^ u64::from(backend_pid.cast_unsigned()),
@@ -412,6 +414,9 @@ impl Session {
         let prepared = Arc::new(prepared);
         if let Some(parsed) = &prepared.parsed {
             self.check_allowed(parsed.kind())?;
+            if self.shared.limits().is_some() && !parsed.kind().is_transaction_control() {
+                Box::pin(self.wait_before_planning()).await?;
+            }
             if let Err(error) = self.describe_prepared(&prepared).await {
                 self.audit_unprepared(&prepared, &error);
                 return Err(error);

@@ -273,6 +273,13 @@ impl Session {
                     "a stored query of the system tables of PostgreSQL 18",
                 )?;
             }
+            if uses
+                .tables
+                .iter()
+                .any(|used| used.table.0 == catalog::system_tables::statistics::HOLDFAST_LIMITS.oid)
+            {
+                self.node.require_version(Version::RELEASE_0_5, "a stored query of holdfast_limits")?;
+            }
             if uses.tables.iter().any(|used| system_views::is_multi_range_view(used.table)) {
                 self.node.require_version(
                     Version::RELEASE_0_4,

@@ -196,6 +196,9 @@ impl Session {
                 return self.control_once(portal, kind).await;
             }
         }
+        if self.shared.limits().is_some() {
+            Box::pin(self.wait_before_statement(kind, deadline)).await?;
+        }
         if let Some(listed) = portal.prepared.listed.get().filter(|_| !portal.has_begun()) {
             listed.count_run();
         }

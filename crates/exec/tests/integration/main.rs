@@ -29,6 +29,7 @@ mod ranges;
 mod remedies;
 mod replay;
 mod restore;
+mod role_limits;
 mod rows_read;
 mod schema_changes;
 mod sessions;

@@ -96,6 +96,7 @@ async fn read_once(
         if alone >= settings.scan_rows_alone {
             alone = 0;
             if parallel::pays(request, pass.bytes(), pass.byte_limit)
+                && admission::payer().is_none_or(|payer| !payer.is_held())
                 && let Some(rest) = pass.rest()?
             {
                 let rest = parallel::within_page(engine, &source, request, &pass, rest);
@@ -105,10 +106,18 @@ async fn read_once(
                 }
             }
         }
-        tokio::task::yield_now().await;
+        between_turns().await;
     };
     let locked = pass.locked.take();
     Ok((ScanResponse { rows: pass.sink.finish()?, resume, examined: pass.examined }, locked))
+}
+
+/// Lets other work run. A scan holds only a snapshot here, so it can wait for its role's share of CPU time (RL4).
+async fn between_turns() {
+    tokio::task::yield_now().await;
+    if let Some(turn) = admission::due_turn() {
+        turn.await;
+    }
 }
 
 /// One pass over a span, in turns of a few rows.

@@ -29,6 +29,8 @@ use crate::repair::Repair;
 pub struct Handlers {
     /// The replicas of this node and their status.
     pub ranges: RangeStatuses,
+    /// Learns that other nodes have work here.
+    pub admission: admission::Admission,
     /// Answers batches of reads.
     pub batches: BatchService,
     /// The waits for row locks in ranges that this node leads.
@@ -107,6 +109,7 @@ impl Handlers {
 
     /// The answer of a replica.
     pub(super) async fn serve(&self, from: NodeId, range: RangeId, request: Request) -> RangeAnswer {
+        self.admission.note_work();
         self.store().send_from(from, range, request).await.map(|response| self.as_sent(response))
     }
 

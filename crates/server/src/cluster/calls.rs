@@ -231,6 +231,13 @@ calls! {
         => node.store().is_ready_to_merge(&Merge { is_join: true, ..*merge }, frozen).await;
     /// Keys that transactions of the node have used together. The caller is the planner.
     Footprints footprints -> Vec<Vec<Key>>, (V8, Purpose::Placement) => node.mover.overview.ties().footprints();
+    /// An encoded request of a session with a limit of CPU time. The answer says how long the session must pause.
+    Limited limited(terms: admission::Terms, message: Bytes) -> (Bytes, Duration), (V8, Purpose::Range)
+        => super::limited_calls::answer(node, from, terms, message).await?;
+    /// What the node has counted for the limits of roles and databases.
+    Limits limits -> Vec<exec::LimitUsage>, (V8, Purpose::Status) => node.sql()?.limits_here();
+    /// Whether the node has read the catalog anew, because such limits have changed.
+    RefreshLimits refresh_limits -> bool, (V8, Purpose::Session) => node.sql()?.newest_catalog().await.is_ok();
 }
 
 impl Call {

@@ -196,6 +196,16 @@ impl exec::Gateways for OtherGateways {
         })
     }
 
+    fn limits(&self) -> BoxFuture<'_, Gathered<Vec<(NodeId, Vec<exec::LimitUsage>)>>> {
+        Box::pin(async move { self.0.peers.ask_all(&Call::limits()).await })
+    }
+
+    fn refresh_limits(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.0.peers.ask_all(&Call::refresh_limits()).await;
+        })
+    }
+
     fn copies(&self) -> BoxFuture<'_, Gathered<Vec<CopyStatus>>> {
         Box::pin(async move {
             let all = self.0.peers.ask_all(&Measurement::copies()).await;

@@ -113,6 +113,9 @@ impl Peers {
             if has_bulk_answer(call.message()) {
                 return self.network.call_bulk(to, since, &encode(call.message())).await;
             }
+            if let Some(calling) = super::limited_calls::call(&self.network, to, call.message()) {
+                return calling.await;
+            }
             self.network.call(to, since, &encode(call.message())).await
         });
         decode_reply(to, &FarWait::if_answered(self.network.topology().is_far(to), calling).await?)
@@ -198,7 +201,7 @@ fn has_bulk_answer(call: &Call) -> bool {
 }
 
 /// Decodes the answer to a call.
-fn decode_reply<T: DeserializeOwned>(from: NodeId, answer: &[u8]) -> Result<T, CallError> {
+pub(super) fn decode_reply<T: DeserializeOwned>(from: NodeId, answer: &[u8]) -> Result<T, CallError> {
     if answer.is_empty() {
         // The node is starting or stopping, and the call had no effect. But `()` has no bytes either: the calls with
         // that answer mean nothing to such a node, so they count as done.

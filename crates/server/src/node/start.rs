@@ -502,6 +502,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let files_env = self.env.clone().with_clock(steady.machine().clone());
         let stores = Arc::new(NodeStores::new(files_env, &self.config, peers.clone()));
         self.running.calls.open(Handlers {
+            admission: self.admission.clone(),
             batches: crate::cluster::batches::BatchService::new(store.clone()),
             stores: stores.clone(),
             stopping: self.stopping.clone(),

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use base::memory::{Account, Reservation};
 use base::{Key, Span};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use smallvec::SmallVec;
 
 use super::Version;
@@ -84,12 +85,15 @@ pub(super) struct RunFile {
     end: AtomicU64,
     /// The memory for the indexes and filters of its segments.
     cache: Account,
+    /// Its size, if it belongs to a session.
+    disk: Option<Mutex<Reservation>>,
 }
 
 impl RunFile {
     pub fn create(dir: &SpillDir, cache: Account) -> Result<Arc<RunFile>, Error> {
         let file = dir.create().map_err(io_error)?;
-        Ok(Arc::new(RunFile { file, room: dir.room.clone(), end: AtomicU64::new(0), cache }))
+        let disk = cache.disk().map(|disk| Mutex::new(disk.reservation()));
+        Ok(Arc::new(RunFile { file, room: dir.room.clone(), end: AtomicU64::new(0), cache, disk }))
     }
 
     pub fn size(&self) -> u64 {
@@ -100,6 +104,9 @@ impl RunFile {
     pub fn append(&self, bytes: &mut [u8]) -> Result<u64, Error> {
         if !self.room.is_there() {
             return Err(Error::DiskFull);
+        }
+        if let Some(disk) = &self.disk {
+            disk.lock().grow(bytes.len() as u64)?;
         }
         let offset = self.end.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         self.file.write_all_at(bytes, offset).map_err(io_error)?;
@@ -113,6 +120,9 @@ impl RunFile {
     }
 
     pub fn free(&self, bytes: Range<u64>) {
+        if let Some(disk) = &self.disk {
+            disk.lock().shrink(bytes.end - bytes.start);
+        }
         self.file.punch_hole(bytes);
     }
 

@@ -69,7 +69,10 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
         let mut task = CommitTask::new(&coordinator.env, work);
         task.run_until(received).await
     } else {
-        coordinator.env.spawn("commit", work);
+        match admission::payer() {
+            Some(payer) => coordinator.env.spawn("commit", payer.scope(work)),
+            None => coordinator.env.spawn("commit", work),
+        };
         received.await.ok()
     };
     let result = result.unwrap_or_else(|| Err(not_sent(TASK_ENDED.to_owned())));

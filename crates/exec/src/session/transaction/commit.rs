@@ -34,6 +34,8 @@ enum Pending {
     DeferredChecks,
     /// The rest of the rows of cursors WITH HOLD.
     CursorsToHold,
+    /// The limits of its role and its database. No wait for them may follow the locks of the later steps (RL4).
+    Limits,
     /// ON COMMIT of temporary tables.
     TemporaryTables,
     /// The builds of online schema changes.
@@ -50,8 +52,14 @@ impl Pending {
     /// The work that reads the transaction's snapshot.
     const AT_SNAPSHOT: [Pending; 2] = [Pending::DeferredChecks, Pending::CursorsToHold];
     /// The work that follows it, and reads the present.
-    const IN_PRESENT: [Pending; 5] =
-        [Pending::TemporaryTables, Pending::Builds, Pending::PrivateLoad, Pending::Barriers, Pending::Ddl];
+    const IN_PRESENT: [Pending; 6] = [
+        Pending::Limits,
+        Pending::TemporaryTables,
+        Pending::Builds,
+        Pending::PrivateLoad,
+        Pending::Barriers,
+        Pending::Ddl,
+    ];
 }
 
 impl Session {
@@ -161,6 +169,7 @@ impl Session {
             Pending::CursorsToHold => self.has_cursors_to_hold(),
             // A transaction AS OF SYSTEM TIME has written and locked nothing.
             _ if tx.is_as_of() => false,
+            Pending::Limits => self.shared.limits().is_some() && !tx.changes_nothing(),
             Pending::TemporaryTables => self.shared.on_commit.load(Ordering::Relaxed),
             Pending::Builds => self.has_online_changes(),
             Pending::PrivateLoad => PrivateLoad::is_worthwhile(tx),
@@ -193,6 +202,7 @@ impl Session {
                     cancellable(&cancel, deadline, Box::pin(self.check_deferred(true))).await?;
                 }
                 Pending::CursorsToHold => self.hold_cursors().await?,
+                Pending::Limits => Box::pin(self.wait_before_commit(deadline)).await?,
                 Pending::TemporaryTables => {
                     self.ddl_context(&Statement::Nothing(""), Arc::from([])).await?.on_commit().await?;
                 }

@@ -22,7 +22,7 @@ use storage::split_key::divide;
 use storage::{Engine, ReadAt, Space};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{Pass, Progress, Source};
+use super::{Pass, Progress, Source, between_turns};
 use crate::settings::Settings;
 
 /// The most helpers of one scan.
@@ -189,10 +189,13 @@ impl Team {
         drop(begun.scanner);
         let help = |permit: OwnedSemaphorePermit| {
             let (mut worker, own_env) = (Worker::new(&job, source.fork()), env.clone());
+            let payer = admission::payer();
             let work = move || {
                 let job = worker.job.clone();
                 // An error of an interrupted expression ends its part like any other.
-                watching(&|| (!job.needs(0)).then_some(Interrupt::Canceled), || while worker.turn() {});
+                watching(&|| (!job.needs(0)).then_some(Interrupt::Canceled), || {
+                    while worker.help(payer.as_ref()) {}
+                });
                 drop(permit);
                 worker.answers
             };
@@ -201,7 +204,7 @@ impl Team {
         let helpers: Vec<_> = helpers.into_iter().map(help).collect();
         let mut worker = Worker::new(&job, source);
         while worker.turn() {
-            tokio::task::yield_now().await;
+            between_turns().await;
         }
         let mut answers = worker.answers;
         for helper in helpers {
@@ -274,6 +277,14 @@ struct Worker {
 impl Worker {
     fn new(job: &Arc<Job>, source: Source) -> Worker {
         Worker { job: job.clone(), source, current: None, answers: Vec::new() }
+    }
+
+    /// [`Worker::turn`] for a helper. It cannot wait for a share of CPU time, so it leaves further parts to the request.
+    fn help(&mut self, payer: Option<&Arc<admission::Payer>>) -> bool {
+        match payer {
+            Some(payer) => (self.current.is_some() || !payer.is_held()) && payer.poll(|| self.turn()),
+            None => self.turn(),
+        }
     }
 
     /// Reads a few rows. Returns false if there is no more work.

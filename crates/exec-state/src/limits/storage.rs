@@ -1,0 +1,207 @@
+//! [`Storage`]: the bytes that a role or a database has stored, as one node knows them (RL7).
+//!
+//! ```text
+//!   the last measurement + what this node has committed since + its commits under way  <=  storage_limit
+//! ```
+//!
+//! Only commits that add rows measure, so an idle role costs nothing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::Span;
+use catalog::{DescriptorId, RelationKind, Snapshot, keys};
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use parking_lot::Mutex;
+use proto::ScanRows;
+use tokio::time::Instant;
+use txn::{ScanOptions, Transaction};
+
+use super::{Limit, Meter};
+use crate::error::{from_kv, from_txn};
+use crate::node::Node;
+use crate::planted::{self, Bug};
+
+/// A measurement is used for this long, or for twenty times as long as it took.
+const FRESH_FOR: Duration = Duration::from_secs(2);
+/// The estimate of a table includes deleted rows. Near the limit its rows are counted instead, if they have at most this size.
+const COUNTED_BYTES_MAX: u64 = 8 << 20;
+/// The time for counting, in one measurement.
+const COUNT_WITHIN: Duration = Duration::from_secs(2);
+/// DELETE may write rows too, by triggers and foreign keys. For those, the limit is higher by this part.
+const DELETE_MARGIN: u64 = 8;
+
+#[derive(Default)]
+pub(super) struct Storage {
+    usage: Mutex<Usage>,
+    measuring: tokio::sync::Mutex<()>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Usage {
+    measured: u64,
+    /// The bytes of commits that have ended since the last measurement began.
+    written: u64,
+    /// The bytes of commits under way.
+    pending: u64,
+    /// The number of the last measurement that has begun, and of the last that has ended.
+    begun: u64,
+    ended: u64,
+    /// When that one ended, and how long it took.
+    last: Option<(Instant, Duration)>,
+    refusals: u64,
+}
+
+/// The bytes of a commit under way. They count as written when this is dropped.
+pub(super) struct Room {
+    limit: Arc<Limit>,
+    bytes: u64,
+}
+
+/// The size of the rows and index entries that a transaction inserts or replaces.
+pub(super) async fn added_bytes(txn: &mut Transaction) -> Result<u64> {
+    let (rows, mut bytes) = (keys::all_rows(), 0);
+    let mut writes = txn.writes_in(&rows);
+    while let Some((key, value)) = writes.next().map_err(|error| from_txn(&error))? {
+        bytes += value.map_or(0, |value| key.as_bytes().len() + value.len()) as u64;
+        admission::yield_point().await;
+    }
+    Ok(bytes)
+}
+
+/// Takes room for a commit, if this is a limit of stored bytes. Only a measurement that has begun after this call can
+/// refuse it. So room that DELETE, TRUNCATE or DROP has made counts at once.
+pub(super) async fn take_room(
+    node: &Node,
+    limit: &Arc<Limit>,
+    bytes: u64,
+    only_deletes: bool,
+) -> Result<Option<Room>> {
+    let Meter::Storage(storage) = &limit.meter else { return Ok(None) };
+    let bytes_max = limit.value + if only_deletes { limit.value / DELETE_MARGIN } else { 0 };
+    let room = || Ok(Some(Room { limit: limit.clone(), bytes }));
+    let seen = storage.usage();
+    let is_measuring = storage.measuring.try_lock().is_err();
+    let is_usable =
+        seen.last.is_some_and(|(at, took)| is_measuring || at.elapsed() < FRESH_FOR.max(took * 20));
+    if is_usable && storage.take(bytes, bytes_max) {
+        return room();
+    }
+    let _measuring = storage.measuring.lock().await;
+    if storage.usage().ended <= seen.begun {
+        storage.renew(node, limit, bytes_max.saturating_sub(bytes)).await?;
+    }
+    if storage.take(bytes, bytes_max) {
+        return room();
+    }
+    storage.usage.lock().refusals += 1;
+    let usage = storage.usage();
+    let stored = usage.measured + usage.written + usage.pending;
+    Err(Error::new(sqlstate::CONFIGURATION_LIMIT_EXCEEDED, format!("{} is exceeded", limit.label))
+        .detail(format!("About {stored} bytes are stored, and the transaction adds {bytes}."))
+        .hint("DELETE, TRUNCATE and DROP make room."))
+}
+
+impl Storage {
+    pub fn refusals(&self) -> u64 {
+        self.usage().refusals
+    }
+
+    fn usage(&self) -> Usage {
+        *self.usage.lock()
+    }
+
+    fn take(&self, bytes: u64, bytes_max: u64) -> bool {
+        let mut usage = self.usage.lock();
+        let fits = usage.measured + usage.written + usage.pending + bytes <= bytes_max;
+        if fits {
+            usage.pending += bytes;
+        }
+        fits
+    }
+
+    /// The caller holds `measuring`.
+    async fn renew(&self, node: &Node, limit: &Limit, count_above: u64) -> Result<()> {
+        if let Some((at, took)) = self.usage().last {
+            // A client that is refused again and again must not keep the nodes measuring.
+            tokio::time::sleep_until(at + took * 3).await;
+        }
+        self.usage.lock().begun += 1;
+        let (before, began) = (self.usage(), Instant::now());
+        let (measured, is_complete) = measure(node, limit, count_above).await?;
+        let mut usage = self.usage.lock();
+        if is_complete || measured > usage.measured + before.written {
+            usage.measured = measured;
+            usage.written -= before.written;
+        }
+        (usage.ended, usage.last) = (before.begun, Some((Instant::now(), began.elapsed())));
+        Ok(())
+    }
+}
+
+impl Drop for Room {
+    fn drop(&mut self) {
+        if let Meter::Storage(storage) = &self.limit.meter {
+            let mut usage = storage.usage.lock();
+            usage.pending -= self.bytes;
+            if !planted::on(Bug::StorageForgetsCommits) {
+                usage.written += self.bytes;
+            }
+        }
+    }
+}
+
+/// The bytes that count for a limit now, and whether all ranges were measured. While their estimate is above
+/// `count_above`, it counts the rows of tables, the largest first.
+pub(super) async fn measure(node: &Node, limit: &Limit, count_above: u64) -> Result<(u64, bool)> {
+    let (mut present, catalog) = node.read_now().await?;
+    let spans = spans_of(limit, &catalog);
+    let sizes = node.ranges.sizes(&spans).await.map_err(|error| from_kv(&error))?;
+    let mut total: u64 = sizes.bytes.iter().sum();
+    let mut parts: Vec<(u64, Span)> = sizes.bytes.iter().copied().zip(spans).collect();
+    parts.sort_by_key(|(estimate, _)| std::cmp::Reverse(*estimate));
+    let deadline = Instant::now() + COUNT_WITHIN;
+    for (estimate, span) in parts {
+        if total <= count_above || estimate == 0 || Instant::now() >= deadline {
+            break;
+        }
+        if let Ok(Some(counted)) = tokio::time::timeout_at(deadline, count(&mut present.txn, span)).await {
+            total = total - estimate + counted;
+        }
+    }
+    Ok((total, sizes.is_complete))
+}
+
+/// The tables of a role include those of the roles that it is a member of, because it can give its tables to these.
+fn spans_of(limit: &Limit, catalog: &Snapshot) -> Vec<Span> {
+    let owners: Option<Vec<&str>> = limit.role.map(|role| {
+        let roles = catalog.roles_of(role, DescriptorId(0), false).into_iter();
+        roles.filter_map(|id| catalog.role_by_id(id)).map(|role| role.name.as_str()).collect()
+    });
+    let mut spans = Vec::new();
+    for database in catalog.databases().filter(|it| limit.database.is_none_or(|id| id == it.id)) {
+        for table in catalog.tables(database.id).filter(|table| table.kind == RelationKind::Table) {
+            if owners.as_ref().is_none_or(|owners| owners.contains(&table.owner.as_str())) {
+                spans.extend(table.spans().iter());
+            }
+        }
+        if owners.is_none() {
+            spans.push(keys::storage_span(catalog.large_object_storage(database.id)));
+        }
+    }
+    spans
+}
+
+/// The bytes of the present keys and values of a span. `None` if they are too many, or cannot be read.
+async fn count(txn: &mut Transaction, span: Span) -> Option<u64> {
+    let mut scan = txn.scan(span, ScanOptions { untracked: true, ..ScanOptions::default() });
+    let mut bytes: u64 = 0;
+    while let Some(ScanRows::Raw(rows)) = scan.next_page(txn).await.ok()? {
+        bytes += rows.iter().map(|(key, value)| (key.as_bytes().len() + value.len()) as u64).sum::<u64>();
+        if bytes > COUNTED_BYTES_MAX {
+            return None;
+        }
+    }
+    Some(bytes)
+}
