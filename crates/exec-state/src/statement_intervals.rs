@@ -110,6 +110,7 @@ impl PlanCounts {
         }
         let take = |counter: &mut AtomicU64| std::mem::take(counter.get_mut());
         take(&mut self.later_runs);
+        let total_us = take(&mut self.nanos) / 1000;
         let counts = StatementInterval {
             role: key.role,
             database: key.database,
@@ -117,13 +118,14 @@ impl PlanCounts {
             plan_id: self.id,
             calls: take(&mut self.calls),
             errors: take(&mut self.errors),
-            total_us: take(&mut self.nanos) / 1000,
+            total_us,
             max_us: take(&mut self.max_nanos) / 1000,
             rows: take(&mut self.rows),
             rows_read: take(&mut self.rows_read),
             round_trips: take(&mut self.round_trips),
             retries: take(&mut self.retries),
-            lock_wait_us: take(&mut self.lock_wait_nanos) / 1000,
+            // Waits are sampled, so a short one can count as more than its call.
+            lock_wait_us: (take(&mut self.lock_wait_nanos) / 1000).min(total_us),
             ..StatementInterval::default()
         };
         Some(Taken { counts, text: text.clone(), plan: self.description.clone() })
