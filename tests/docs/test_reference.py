@@ -64,6 +64,8 @@ UNITS = {"ms": TIME_UNITS, "s": [("s", 1)], "kB": MEMORY_UNITS, "8kB": MEMORY_UN
          "MB": [("GB", 1 << 10), ("MB", 1)]}
 # Each session may give these their present value, so an attempt says nothing about other values.
 SET_BY = {"role": "members of the role", "session_authorization": "superuser"}
+# Other roles get a warning, and no error.
+SET_BY |= {"log_lock_waits": "superuser", "log_min_error_statement": "superuser"}
 INT_MAX = str(2**31 - 1)
 
 

@@ -23,6 +23,8 @@ pub struct RoundTrips(Arc<Counts>);
 struct Counts {
     all: AtomicU64,
     far: AtomicU64,
+    /// The calls that have not ended.
+    open: AtomicU64,
 }
 
 /// A future whose calls are counted.
@@ -37,6 +39,11 @@ impl RoundTrips {
     /// The count of waits for other regions so far.
     pub fn far_count(&self) -> u64 {
         self.0.far.load(Ordering::Relaxed)
+    }
+
+    /// Whether a call is under way.
+    pub fn is_waiting(&self) -> bool {
+        self.0.open.load(Ordering::Relaxed) > 0
     }
 
     /// Counts the calls of a future.
@@ -67,6 +74,7 @@ impl RoundTrip {
     pub fn begin() -> RoundTrip {
         RoundTrip(current().map(|counter| {
             let before = counter.count();
+            counter.0.open.fetch_add(1, Ordering::Relaxed);
             (counter, before)
         }))
     }
@@ -76,6 +84,7 @@ impl Drop for RoundTrip {
     fn drop(&mut self) {
         if let Some((counter, before)) = &self.0 {
             counter.0.all.fetch_max(*before + 1, Ordering::Relaxed);
+            counter.0.open.fetch_sub(1, Ordering::Relaxed);
         }
     }
 }
@@ -119,7 +128,10 @@ mod tests {
     async fn calls_that_go_out_together_count_once() {
         let counter = RoundTrips::default();
         let calls = async {
-            drop([RoundTrip::begin(), RoundTrip::begin(), RoundTrip::begin()]);
+            let together = [RoundTrip::begin(), RoundTrip::begin(), RoundTrip::begin()];
+            assert!(counter.is_waiting());
+            drop(together);
+            assert!(!counter.is_waiting());
             let task = tokio::spawn(inherit(async {
                 drop(RoundTrip::begin());
                 leave();

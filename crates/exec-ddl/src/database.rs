@@ -9,7 +9,7 @@ use datum::{Error, Result};
 use exec_state::error::denied;
 use exec_state::limits::LimitKind;
 use exec_state::settings::is_for_superusers;
-use exec_state::state::identity::check_setting;
+use exec_state::state::identity::{check_setting, ignores_change};
 use sql::statement::{AlterDatabase, NameChange};
 
 use super::Ddl;
@@ -143,6 +143,9 @@ impl Ddl<'_> {
             Some(setting) => {
                 let text = value.map(|value| value.join(", "));
                 check_setting(&self.rights(), self.node.config.secure, setting, text.as_deref())?;
+                if ignores_change(&self.rights(), self.shared, setting, text.as_deref())? {
+                    return Ok(());
+                }
                 let added = ["audit_log", "enforce_privileges", "log_min_duration_statement", "traceparent"];
                 if added.iter().any(|new| new.eq_ignore_ascii_case(setting)) {
                     // A node of the first release refuses logins with a setting that it does not know.

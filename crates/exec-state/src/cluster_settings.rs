@@ -108,7 +108,7 @@ impl Node {
         &'a self,
         name: &'a str,
         text: Option<&'a str>,
-        user: &'a str,
+        client: history::Client,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let entry = find_setting(name)?;
@@ -129,7 +129,9 @@ impl Node {
             });
             let record = writing.await.map_err(|error| from_txn(&error))?;
             let value = values::show_change(entry, value);
+            let (value, user) = (&*value, client.user.as_str());
             tracing::info!(setting = name, value, user, "changed a cluster setting");
+            self.record_event("setting changed", format!("cluster setting {name} = {value}"), Some(client));
             self.cluster_settings.apply(&record);
             self.cluster_settings.unconfirmed.fetch_sub(1, Ordering::SeqCst);
             Ok(())

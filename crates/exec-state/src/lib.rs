@@ -35,6 +35,7 @@ mod garbage;
 mod gateways;
 pub mod hot_rows;
 pub mod idempotency;
+pub mod incidents;
 pub mod job_rows;
 pub mod jobs;
 pub mod key_columns;

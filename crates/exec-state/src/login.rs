@@ -16,7 +16,7 @@ use crate::audit::{Class, Classes, Event, Record};
 use crate::error::denied;
 use crate::limits::LimitKind;
 use crate::node::Node;
-use crate::settings::{Identity, Settings};
+use crate::settings::{Identity, Settings, was_for_anyone};
 use crate::state::identity::{check_setting, role_to_set};
 
 /// The catalog that a client was authenticated with. The password and the session must belong to one role, even if
@@ -161,6 +161,10 @@ impl Node {
         }
         for (name, value) in &startup.settings {
             check_setting(&rights, self.config.secure, name, Some(value))?;
+            if was_for_anyone(name) && !rights.user.unrestricted {
+                let stored = self.first_settings(&catalog, database, role.id, &[])?.get(name);
+                settings.set_default(name, &stored.unwrap_or_default())?;
+            }
             crate::state::isolation::check_version(self, name, Some(value))?;
             crate::state::tokens::check_token(self, name, Some(value))?;
         }

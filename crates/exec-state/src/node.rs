@@ -166,6 +166,7 @@ pub struct Node {
     pub(crate) totals: crate::counters::NodeTotals,
     pub(crate) jobs: Arc<Mutex<Jobs>>,
     pub(crate) copies: crate::copy_progress::Copies,
+    pub(crate) incidents: crate::incidents::Incidents,
     pub contention: Contention,
     pub digest_key: DigestKey,
     /// Seals the handles of unknown commits.
@@ -330,6 +331,7 @@ impl Node {
             totals: Default::default(),
             jobs: Arc::default(),
             copies: Mutex::default(),
+            incidents: Default::default(),
             contention: Contention::default(),
             digest_key,
             cluster_settings: Default::default(),

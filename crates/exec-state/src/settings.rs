@@ -227,7 +227,9 @@ static DEFINITIONS: &[Definition] = &[
     s("listen_addresses", "localhost", Kind::Fixed, "Sets the host name or IP address(es) to listen to."),
     s("lo_compat_privileges", "off", Kind::Bool, "Turns off the checks of privileges on large objects."),
     s("lock_timeout", "0", Kind::Millis(0), "Sets the maximum allowed duration of any wait for a lock."),
+    s("log_lock_waits", "on", Kind::Bool, "Logs waits for locks that last longer than deadlock_timeout."),
     s("log_min_duration_statement", "-1", Kind::Millis(-1), "Sets the minimum execution time above which all statements will be logged."),
+    s("log_min_error_statement", "error", Kind::Enum(MESSAGE_LEVELS), "Causes all statements generating error at or above this level to be logged."),
     s("log_min_messages", "warning", Kind::Enum(MESSAGE_LEVELS), "Accepted and ignored."),
     s("log_statement", "none", Kind::Enum(&["none", "ddl", "mod", "all"]), "Accepted and ignored."),
     s("logical_decoding_work_mem", "64MB", Kind::Kilobytes, "Accepted and ignored."),
@@ -348,7 +350,12 @@ pub fn is_for_superusers(name: &str) -> bool {
         "track_activities",
         "zero_damaged_pages",
     ];
-    NAMES.iter().any(|known| known.eq_ignore_ascii_case(name))
+    NAMES.iter().any(|known| known.eq_ignore_ascii_case(name)) || was_for_anyone(name)
+}
+
+/// Whether it is a setting of superusers that version 0.4.0 let each role change, without effect.
+pub(crate) fn was_for_anyone(name: &str) -> bool {
+    ["log_lock_waits", "log_min_error_statement"].iter().any(|known| known.eq_ignore_ascii_case(name))
 }
 
 /// The error 42704 for an unknown setting.

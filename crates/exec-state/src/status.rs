@@ -13,6 +13,11 @@ pub const QUERY_BYTES_MAX: usize = 1024;
 impl Node {
     /// The sessions of this node, by process id. Their statements lose their secrets only here, where few look.
     pub fn statuses_here(&self) -> Vec<SessionStatus> {
+        self.statuses_of(self.sessions())
+    }
+
+    /// The same for some of them, in their order.
+    pub(crate) fn statuses_of(&self, sessions: Vec<Arc<SessionShared>>) -> Vec<SessionStatus> {
         let status = |session: Arc<SessionShared>| {
             let activity = session.activity();
             let is_active = activity.state == "active";
@@ -39,7 +44,7 @@ impl Node {
                 wait: wait.map(|(kind, name)| (kind.to_owned(), name.to_owned())),
             }
         };
-        self.sessions().into_iter().map(status).collect()
+        sessions.into_iter().map(status).collect()
     }
 
     /// The sessions of all nodes that answer.

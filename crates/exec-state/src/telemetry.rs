@@ -170,10 +170,62 @@ impl StatementMetrics {
     }
 }
 
+/// Whether a text may have arguments of EXECUTE. They are values of parameters, and the text does not say what they are
+/// for. `kind` is `None` if the text is not known to be one statement.
+pub fn has_arguments(text: &str, kind: Option<StatementKind>) -> bool {
+    let is_execute = |word: &str| word.eq_ignore_ascii_case("execute");
+    matches!(
+        kind,
+        None | Some(StatementKind::Execute | StatementKind::Explain | StatementKind::Ddl("SELECT"))
+    ) && text.split(|c: char| !c.is_alphanumeric() && c != '_').any(is_execute)
+}
+
+/// The text of a statement for the log, a trace or the history.
+pub fn statement_text(text: &str, kind: Option<StatementKind>) -> String {
+    shorten(if has_arguments(text, kind) { sql::without_constants(text) } else { sql::redact(text) })
+}
+
+/// The same for a text that is cut off or has a syntax error. It keeps no constant. After a missing quote a secret is no
+/// constant, so a text that may have one ends before its first string or comment.
+pub fn doubtful_text(text: &str) -> String {
+    let whole = (!sql::is_sensitive(text)).then(|| sql::without_constants(text));
+    shorten(whole.filter(|whole| !whole.is_empty()).unwrap_or_else(|| {
+        let text = sql::without_secrets(text);
+        let end = ["'", "$", "/*", "--"].iter().filter_map(|start| text.find(*start)).min();
+        let mut head = text.get(..end.unwrap_or(text.len())).unwrap_or_default();
+        if head.matches('"').count() % 2 == 1 {
+            head = head.rsplit_once('"').map_or(head, |(before, _)| before);
+        }
+        format!("{}{}", sql::without_constants(head), if head.len() < text.len() { " ..." } else { "" })
+    }))
+}
+
 /// Cuts a long text.
 pub fn shorten(text: String) -> String {
     if text.len() <= TEXT_BYTES_MAX {
         return text;
     }
     format!("{}...", text.get(..text.floor_char_boundary(TEXT_BYTES_MAX)).unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wrong_or_cut_text_keeps_no_secret() {
+        for (text, shown) in [
+            ("SELEC 's3', 4 FROM t", "SELEC '<redacted>', <redacted> FROM t"),
+            ("ALTER ROLE a PASWORD 's3'", "ALTER ROLE a PASWORD '<redacted>'"),
+            ("ALTER ROLE a PASSWORD s3", "ALTER ROLE a PASSWORD <redacted>"),
+            ("UPDATE u SET a = 'b, token = 's3', c = 'd", "UPDATE u SET a = ..."),
+            ("INSERT INTO t VALUES (1, 's3", "INSERT INTO t VALUES (<redacted>, ..."),
+            ("SELECT a, \"cut", "SELECT a, ..."),
+            ("", ""),
+        ] {
+            assert_eq!(doubtful_text(text), shown);
+        }
+        assert_eq!(statement_text("BEGIN; EXECUTE p('s3')", None), "BEGIN; EXECUTE p('<redacted>')");
+        assert_eq!(statement_text("SELECT 'a', executed_at", None), "SELECT 'a', executed_at");
+    }
 }

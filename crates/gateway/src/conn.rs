@@ -103,6 +103,7 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
         Err(Closing::Quiet | Closing::Stuck) => connection.session.count_abnormal_end(None),
         Err(Closing::Fatal(error)) => {
             connection.session.count_abnormal_end(Some(&error));
+            connection.session.report_end(&error);
             let error = match gateway.refusal().filter(|_| error.code() == sqlstate::ADMIN_SHUTDOWN) {
                 Some(why) => {
                     Error::new(sqlstate::ADMIN_SHUTDOWN, format!("terminating connection because {why}"))

@@ -42,7 +42,7 @@ pub fn start(options: &StartOptions) -> Result<(Telemetry, Option<Exporter>)> {
     let (exporter, queue) = started.unzip();
     let traces = queue.map(|queue| TraceExport { queue, sample_ratio });
     let process = crate::debug::process_facts(options);
-    Ok((Telemetry { slow_after, traces, log_filter, process }, exporter))
+    Ok((Telemetry { slow_after, watches_waits: true, traces, log_filter, process }, exporter))
 }
 
 /// Whether OpenTelemetry's standard variables name a collector that speaks gRPC.

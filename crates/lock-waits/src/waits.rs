@@ -231,6 +231,23 @@ impl Waits {
         })
     }
 
+    /// Reports that say what the sessions of this node wait for: its own, and those of the other nodes that can be
+    /// reached if it `asks_others`. They cost less than [`Waits::graph`], and name only some members of a queue.
+    pub fn glance(&self, asks_others: bool) -> BoxFuture<'_, Vec<(NodeId, Report)>> {
+        Box::pin(async move {
+            let mut question = self.question(Extent::Cycles, None);
+            if !asks_others {
+                return vec![(self.node, self.report(&question))];
+            }
+            self.collect(&mut question).await.reports
+        })
+    }
+
+    /// Whether a session of this node waits for a lock other than that of a row.
+    pub fn has_session_waits(&self) -> bool {
+        !self.inner.lock().waits.is_empty()
+    }
+
     /// A question that names the waiting sessions of this node.
     pub(crate) fn question(&self, extent: Extent, victim: Option<TxnId>) -> Question {
         let inner = self.inner.lock();

@@ -14,6 +14,8 @@ use crate::debug_bundle::ProcessFacts;
 pub struct Telemetry {
     /// The default of `log_min_duration_statement`.
     pub slow_after: Option<Duration>,
+    /// A task follows the waits of sessions, to log them and to name their blockers.
+    pub watches_waits: bool,
     /// Where traces go.
     pub traces: Option<TraceExport>,
     /// The filter of the log, if it can be changed.

@@ -18,6 +18,7 @@ use crate::error::Error;
 use crate::export::LastRollCall;
 use crate::footprint::{FootprintSample, Footprints};
 use crate::intent_resolver::IntentResolver;
+use crate::intent_waits::IntentWaits;
 use crate::metrics::Metrics;
 use crate::planted::{self, Bug};
 use crate::push::Peers;
@@ -76,6 +77,7 @@ pub struct Coordinator {
     pub(crate) peers: Option<Arc<dyn Peers>>,
     pub(crate) spill_dir: Option<Arc<SpillDir>>,
     pub(crate) intent_resolver: IntentResolver,
+    pub(crate) intent_waits: IntentWaits,
 }
 
 impl Coordinator {
@@ -92,6 +94,7 @@ impl Coordinator {
                 parts.settings.janitor_queue_max,
                 parts.settings.cleanup_delay,
             ),
+            intent_waits: IntentWaits::default(),
             sender: parts.sender,
             partition: parts.partition,
             clock: parts.clock,

@@ -236,7 +236,7 @@ async fn absorb(
     let KvError::Intents(intents) = error else {
         return coordinator.pause_to_repeat(error, TxnId::default(), upto, tries).await;
     };
-    if !coordinator.pause_for_open(&intents).await {
+    if !coordinator.pause_for_open(&intents, TxnId::default()).await {
         // An export holds no locks, so it may wait for any transaction.
         let waiter = Waiter { txn: coordinator.fresh_ref(upto), older_max: coordinator.settings.wait_max };
         coordinator.push(intents, &waiter).await.map_err(|e| e.into_error(upto))?;

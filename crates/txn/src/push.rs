@@ -30,6 +30,7 @@ use proto::{
 use crate::clock_wait::KnownRuns;
 use crate::coordinator::Coordinator;
 use crate::error::Error;
+use crate::intent_waits::IntentWait;
 use crate::planted::{self, Bug};
 
 /// What a coordinator says about one of its transactions.
@@ -167,8 +168,9 @@ impl Coordinator {
 
     /// For a read that has got no promise: waits a moment if an open commit among these is pending. Returns whether there
     /// is one. Such a read does not fail, however long the commit takes.
-    pub(crate) async fn pause_for_open(&self, intents: &[(Key, Intent)]) -> bool {
-        let Some((_, intent)) = intents.iter().find(|(_, intent)| intent.is_open()) else { return false };
+    pub(crate) async fn pause_for_open(&self, intents: &[(Key, Intent)], waiter: TxnId) -> bool {
+        let Some((key, intent)) = intents.iter().find(|(_, intent)| intent.is_open()) else { return false };
+        let _listed = self.intent_waits.begin(IntentWait { waiter, owner: intent.txn.id, key: key.clone() });
         let is_pending = self.is_pending(intent).await;
         if is_pending {
             trace::within(Kind::LockWait, self.wait_for(intent, PROMISE_AGAIN)).await;
@@ -199,6 +201,8 @@ impl Coordinator {
                 return Err(blocked());
             }
             let _span = trace::span(Kind::LockWait);
+            let key = keys.first().cloned().unwrap_or_default();
+            let _listed = self.intent_waits.begin(IntentWait { waiter: waiter.txn.id, owner: owner.id, key });
             let mut waiting = pin!(self.wait_for(intent, bound));
             let ended = match tokio::time::timeout(SLOW, &mut waiting).await {
                 Ok(ended) => ended,

@@ -470,7 +470,7 @@ impl Transaction {
                 Err(error) => {
                     met_intents = matches!(error, KvError::Intents(_));
                     if let (KvError::Intents(intents), None) = (&error, lock)
-                        && Box::pin(self.coordinator.pause_for_open(intents)).await
+                        && Box::pin(self.coordinator.pause_for_open(intents, self.txn.id)).await
                     {
                         continue;
                     }

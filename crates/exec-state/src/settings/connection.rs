@@ -39,6 +39,7 @@ pub fn is_unknown_to_release_0_3(name: &str, value: &str) -> bool {
         CHECK_INTERVAL | USER_TIMEOUT | catalog::Compatibility::SETTING => true,
         "createrole_self_grant" | "enforce_home_region" | "event_triggers" => true,
         "temp_file_limit" => true,
+        "log_lock_waits" | "log_min_error_statement" => true,
         IDLE | INTERVAL => units::whole(value).is_err(),
         // It takes each name with a dot for a custom setting.
         name => !name.contains('.') && super::without_effect::DEFINITIONS.iter().any(|d| d.name == name),

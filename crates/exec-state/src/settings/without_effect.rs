@@ -2,7 +2,7 @@
 //! docs/reference/without-effect.md gives the reasons.
 
 use super::units::{BLOCKS, BYTES, MEGABYTES, MEMORY, SECONDS, TIME};
-use super::{Definition, Kind, MESSAGE_LEVELS, s};
+use super::{Definition, Kind, s};
 
 const MAX: i64 = i32::MAX as i64;
 
@@ -53,9 +53,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     ignored("log_duration", "off", Kind::Bool),
     ignored("log_error_verbosity", "default", Kind::Enum(&["default", "terse", "verbose"])),
     ignored("log_lock_failures", "off", Kind::Bool),
-    ignored("log_lock_waits", "off", Kind::Bool),
     ignored("log_min_duration_sample", "-1", Kind::Millis(-1)),
-    ignored("log_min_error_statement", "error", Kind::Enum(MESSAGE_LEVELS)),
     ignored("log_parameter_max_length", "-1", Kind::Int(-1, MAX)).in_unit(&BYTES),
     ignored("log_parameter_max_length_on_error", "0", Kind::Int(-1, MAX)).in_unit(&BYTES),
     ignored("log_replication_commands", "off", Kind::Bool),

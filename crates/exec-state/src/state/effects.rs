@@ -8,6 +8,7 @@ use catalog::DescriptorId;
 use proto::Notification;
 
 use super::builds::Online;
+use super::ddl_events::DdlEvent;
 use super::deferred::{Deferred, DeferredMark};
 use crate::private_load::PrivateStorage;
 use crate::regions::PendingPlaces;
@@ -23,6 +24,8 @@ pub struct Effects {
     pub discarded: Vec<Span>,
     /// Databases whose sessions end at the commit.
     pub dropped_databases: Vec<DescriptorId>,
+    /// Its DDL, for the history.
+    pub(super) ddl_events: Vec<DdlEvent>,
     pub online: Online,
     /// It may have changed the record of a job, so its commit makes all nodes look.
     pub wakes_jobs: bool,
@@ -51,6 +54,7 @@ pub struct EffectsMark {
     notifications: usize,
     discarded: usize,
     dropped_databases: usize,
+    ddl_events: usize,
     builds: usize,
     /// For a savepoint. Later statements can also change and remove entries of these two.
     copies: Option<Box<(Deferred, Online)>>,
@@ -72,6 +76,7 @@ impl Effects {
             notifications: self.notifications.len(),
             discarded: self.discarded.len(),
             dropped_databases: self.dropped_databases.len(),
+            ddl_events: self.ddl_events.len(),
             builds: self.online.builds.len(),
             copies: (undo == Undo::Savepoint).then(|| Box::new((copy(), self.online.clone()))),
         }
@@ -90,6 +95,7 @@ impl Effects {
             notifications,
             discarded,
             dropped_databases,
+            ddl_events,
             online,
             // A look at the jobs that finds nothing new does no harm.
             wakes_jobs: _,
@@ -100,6 +106,7 @@ impl Effects {
         } = self;
         discarded.truncate(mark.discarded);
         dropped_databases.truncate(mark.dropped_databases);
+        ddl_events.truncate(mark.ddl_events);
         online.builds.truncate(mark.builds);
         if mark.undo != Undo::Ddl {
             notifications.truncate(mark.notifications);

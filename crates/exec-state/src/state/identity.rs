@@ -7,22 +7,23 @@ use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
-use super::StatementSession;
+use super::{SessionShared, StatementSession};
+use crate::api::Severity;
 use crate::error::denied;
 use crate::limits::LimitKind;
-use crate::settings::{Identity, Role, is_for_superusers, parse_bool};
+use crate::settings::{Identity, Role, Settings, is_for_superusers, parse_bool, was_for_anyone};
 
 /// Whether the right to change a setting depends on the catalog.
 pub fn depends_on_catalog(name: &str) -> bool {
     matches!(name, "role" | "session_authorization") || is_for_superusers(name)
 }
 
-/// Returns 42501 or 55P02 if the current user may not give a setting this value.
+/// Returns 42501 or 55P02 if the current user may not give a setting this value. See also [`ignores_change`].
 pub fn check_setting(rights: &Rights, secure: bool, name: &str, value: Option<&str>) -> Result<()> {
     if let Some(limit) = LimitKind::named(name) {
         return Err(limit.misplaced());
     }
-    if is_for_superusers(name) && !rights.user.unrestricted {
+    if is_for_superusers(name) && !was_for_anyone(name) && !rights.user.unrestricted {
         return Err(denied(format!("permission denied to set parameter \"{}\"", name.to_ascii_lowercase())));
     }
     if secure && name.eq_ignore_ascii_case("enforce_privileges") && value.and_then(parse_bool) == Some(false)
@@ -31,6 +32,25 @@ pub fn check_setting(rights: &Rights, secure: bool, name: &str, value: Option<&s
         return Err(Error::new(sqlstate::CANT_CHANGE_RUNTIME_PARAM, message));
     }
     Ok(())
+}
+
+/// Whether the current user may not change a setting, but gets only a warning, so that its programs keep working.
+///
+/// # Errors
+/// 22023 if the value is invalid.
+pub fn ignores_change(
+    rights: &Rights,
+    session: &SessionShared,
+    name: &str,
+    value: Option<&str>,
+) -> Result<bool> {
+    if !was_for_anyone(name) || rights.user.unrestricted {
+        return Ok(false);
+    }
+    let name = Settings::default().set(name, value)?;
+    let message = format!("parameter \"{name}\" stays as it is, because only a superuser can change it");
+    session.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
+    Ok(true)
 }
 
 fn named(catalog: &Snapshot, name: &str) -> Result<Role> {
@@ -87,6 +107,7 @@ impl StatementSession {
                 }
                 Identity { session, role: None }
             }
+            _ if ignores_change(&self.rights, &self.shared, name, value)? => return Ok(()),
             _ => {
                 check_setting(&self.rights, self.node.config.secure, name, value)?;
                 super::isolation::check_version(&self.node, name, value)?;

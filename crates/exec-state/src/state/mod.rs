@@ -12,6 +12,7 @@ pub mod builds;
 pub mod call_stack;
 mod catalog_queries;
 mod current_of;
+mod ddl_events;
 pub mod deferred;
 mod dependence;
 mod effects;

@@ -111,6 +111,8 @@ pub struct SessionShared {
     /// How often its statements and commits have waited for other nodes.
     pub round_trips: RoundTrips,
     pub routines: RoutineState,
+    /// What was seen of its waits for locks.
+    pub watched: crate::incidents::Watched,
     /// The current transaction, or the last one.
     txn: Mutex<Option<TxnId>>,
     /// See [`SessionShared::began`].
@@ -250,6 +252,7 @@ impl SessionShared {
             counters: SessionCounters::new(started),
             round_trips: RoundTrips::default(),
             routines: RoutineState::default(),
+            watched: Default::default(),
             txn: Mutex::default(),
             began: AtomicI64::new(0),
             temporary: OnceLock::new(),
@@ -346,6 +349,11 @@ impl SessionShared {
     /// What the session is doing.
     pub fn activity(&self) -> Activity {
         self.activity.lock().clone()
+    }
+
+    /// A part of [`SessionShared::activity`], without a copy of its text.
+    pub fn read_activity<T>(&self, read: impl FnOnce(&Activity) -> T) -> T {
+        read(&self.activity.lock())
     }
 
     /// Unless it is idle: whether it runs a statement, and when its transaction began.

@@ -249,7 +249,8 @@ impl Tx {
             return Err(Error::internal("a transaction commits before the checks of its keys"));
         }
         let Tx { txn, effects, .. } = self;
-        let Effects { notifications, dropped_databases, wakes_jobs, private_storage, .. } = effects;
+        let Effects { notifications, dropped_databases, ddl_events, wakes_jobs, private_storage, .. } =
+            effects;
         let outgoing = node.channels.admit(notifications)?;
         if let Some((session, version)) = &temporary {
             session.temporary_commits.begin_commit(*version);
@@ -266,6 +267,9 @@ impl Tx {
         if private_storage.is_some() {
             node.counters.loads.published.inc();
         }
+            for event in ddl_events {
+                node.record_event(event.kind, event.detail, Some(event.client));
+            }
         if let Some(catalog) = published {
             node.catalog.keep(&catalog);
             if node.catalog.limits.generation() != limits_before

@@ -64,7 +64,6 @@ impl Session {
         let custom = Arc::new(custom);
         if !custom.has_shape_of(&generic) {
             tries.0.store(DIFFERED, Ordering::Relaxed);
-            self.observe_custom_plan(&custom);
         } else if so_far < TRIES.get() && custom.cost() < COST_LARGE {
             tries.0.store(so_far + 1, Ordering::Relaxed);
         }

@@ -310,7 +310,8 @@ impl Session {
                     ticket
                 }
                 Err(error) => {
-                    self.fail();
+                    self.shared.watched.begin(0);
+                    let error = self.fail_to_prepare(sql, error);
                     self.note_idle();
                     return Err(error);
                 }
@@ -364,8 +365,9 @@ impl Session {
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             self.note_query(sql);
+            self.shared.watched.begin(0);
             let made = self.parse_inner(name, sql, param_oids).await;
-            made.map_err(|error| self.fail_with(sql::error_without_secrets(error, sql)))
+            made.map_err(|error| self.fail_to_prepare(sql, sql::error_without_secrets(error, sql)))
         })
     }
 
@@ -448,7 +450,7 @@ impl Session {
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let made = self.bind_inner(portal, statement, params, param_formats, result_formats).await;
-            made.map_err(|error| self.fail_with(error))
+            made.map_err(|error| self.fail_to_bind(statement, error))
         })
     }
 
@@ -591,7 +593,7 @@ impl Session {
                 }
                 Ok((params, fields))
             });
-            described.map_err(|error| self.fail_with(error))
+            described.map_err(|error| self.fail_to_bind(name, error))
         })
     }
 

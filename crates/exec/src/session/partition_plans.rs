@@ -82,9 +82,6 @@ impl Session {
                 made
             }
         };
-        if let Some(query) = &chosen.query {
-            self.observe_custom_plan(query);
-        }
         Ok(Some(chosen))
     }
 

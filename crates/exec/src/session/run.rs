@@ -144,6 +144,7 @@ impl Session {
         self.node.counters.seconds.observe(took);
         self.count_end(counting, portal, (took, run.max_rows), &result);
         if let Err(error) = &result {
+            self.report_execution(Some(&portal.prepared), portal.plan.as_deref(), took, Some(error));
             self.leave_as_of(None);
             self.node.counters.errors.inc();
             if is_retryable(error) {

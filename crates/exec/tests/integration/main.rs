@@ -17,6 +17,7 @@ mod dropped_objects;
 mod dropped_shards;
 mod fuzz;
 mod history_views;
+mod incidents;
 mod index_check;
 mod limits;
 mod locks;

@@ -672,6 +672,9 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         node.table_locks.set_peers(Arc::new(peers.clone()));
         node.durable_jobs.set_peers(Arc::new(peers.clone()));
         node.set_gateways(Arc::new(gateways.clone()));
+        if self.config.telemetry.watches_waits {
+            self.spawn_until_stop("lock waits", node.clone().watch_waits());
+        }
         txns.sql.set(&node);
         unless(failure(&self.engines, &status.store, peers.network()), prepare_sql(&node)).await??;
         let finishing = repair::lost_quorum::finish(&self.env, &self.engines.log, &coordinator);

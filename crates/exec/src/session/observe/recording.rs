@@ -10,10 +10,13 @@ use std::time::Duration;
 use base::trace::{self, Context, Kind, Recording, TraceParent};
 use datum::{Error, Result};
 use exec_state::api::Completion;
+use exec_state::incidents::SLOW;
 use exec_state::settings::CachedSettings;
 use exec_state::telemetry::{Report, SpanIds, shorten};
 use sql::StatementKind;
+use sql::plan::Query;
 
+use super::executions::{shown_plan, shown_text};
 use crate::session::portal::{Portal, Prepared};
 use crate::session::{Block, Session};
 
@@ -41,6 +44,10 @@ pub(in crate::session) struct Observer {
     running: Option<Box<Observation>>,
     /// A COPY FROM whose data has not ended, and when it began by the monotonic clock.
     copy: Option<(Arc<Prepared>, Duration)>,
+    /// How often the transaction was retried during the statement under way.
+    pub(super) retries: u32,
+    /// A statement has failed with transaction_timeout, so the end of the session is in the log already.
+    pub(super) has_timed_out: bool,
 }
 
 struct Observation {
@@ -51,9 +58,6 @@ struct Observation {
     parent: Option<TraceParent>,
     /// Its span, if it is sampled.
     ids: Option<SpanIds>,
-    retries: u32,
-    /// The plan that runs, if it is not the generic one.
-    custom_plan: Option<Arc<sql::plan::Query>>,
 }
 
 impl Observer {
@@ -74,6 +78,12 @@ impl Observer {
         self.slow_after.into_iter().chain(of_cluster).min()
     }
 
+    /// Whether the history keeps the statement under way if it succeeds after this time.
+    fn is_slow(&self, took: Duration) -> bool {
+        took >= SLOW
+            || self.running.as_ref().and_then(|running| running.slow_after).is_some_and(|limit| took >= limit)
+    }
+
     /// The context of the statement under way.
     pub fn context(&self) -> Option<Context> {
         self.running.as_ref().map(|running| running.recording.context())
@@ -86,9 +96,7 @@ impl Observer {
 
     /// The transaction is retried.
     pub fn retried(&mut self) {
-        if let Some(running) = &mut self.running {
-            running.retries += 1;
-        }
+        self.retries += 1;
     }
 }
 
@@ -131,7 +139,10 @@ impl Session {
         if self.observer.copy.is_some() {
             // The client has abandoned it.
             (self.observer.copy, self.observer.running) = (None, None);
+            self.shared.watched.set_copying(false);
         }
+        self.observer.retries = 0;
+        self.shared.watched.begin(portal.prepared.parsed.as_ref().map_or(0, sql::Parsed::fingerprint));
         if self.is_observed() {
             let is_this = |prepared: &Option<Weak<Prepared>>| match prepared {
                 Some(prepared) => prepared.as_ptr() == Arc::as_ptr(&portal.prepared),
@@ -151,10 +162,16 @@ impl Session {
     ) {
         if matches!(result, Ok(Completion::CopyIn)) {
             self.observer.copy = Some((portal.prepared.clone(), began));
+            self.shared.watched.set_copying(true);
             return;
         }
-        self.node.counters.statement_metrics.observe(portal.kind(), ended.saturating_sub(began));
-        self.end_recording(Some(&portal.prepared), result.as_ref().err());
+        let took = ended.saturating_sub(began);
+        self.node.counters.statement_metrics.observe(portal.kind(), took);
+        // A failure was reported before its rollback.
+        if result.is_ok() && self.observer.is_slow(took) {
+            self.report_execution(Some(&portal.prepared), portal.plan.as_deref(), took, None);
+        }
+        self.end_recording(Some(&portal.prepared), portal.plan.as_deref(), result.as_ref().err());
         if self.block == Block::None {
             self.observer.end_transaction();
         }
@@ -164,19 +181,16 @@ impl Session {
         }
     }
 
-    /// The statement runs with a plan that differs from its generic one.
-    pub(in crate::session) fn observe_custom_plan(&mut self, plan: &Arc<sql::plan::Query>) {
-        if let Some(running) = self.observer.running.as_mut().filter(|_| self.nesting.depth == 0) {
-            running.custom_plan = Some(plan.clone());
-        }
-    }
-
     /// The data of a COPY FROM has ended.
     pub(in crate::session) fn observe_copy(&mut self, error: Option<&Error>) {
         if let Some((prepared, began)) = self.observer.copy.take() {
             let took = self.node.env.clock().monotonic().saturating_sub(began);
             self.node.counters.statement_metrics.observe(Some(StatementKind::Copy), took);
-            self.end_recording(Some(&prepared), error);
+            self.shared.watched.set_copying(false);
+            if error.is_some() || self.observer.is_slow(took) {
+                self.report_execution(Some(&prepared), None, took, error);
+            }
+            self.end_recording(Some(&prepared), None, error);
         }
     }
 
@@ -188,11 +202,18 @@ impl Session {
         if writes && self.is_observed() {
             self.begin_recording(&[]);
         }
+        self.observer.retries = 0;
+        self.shared.watched.begin(self.shared.watched.query_id());
         let result = trace::scope(self.observer.context(), self.commit_log()).await;
         if let Some(began) = began {
             let took = self.node.env.clock().monotonic().saturating_sub(began);
             self.node.counters.statement_metrics.observe(Some(StatementKind::Commit), took);
-            self.end_recording(None, result.as_ref().err());
+            if result.is_err() || self.observer.is_slow(took) {
+                self.report_execution(None, None, took, result.as_ref().err());
+            }
+            self.end_recording(None, None, result.as_ref().err());
+        } else if let Err(error) = &result {
+            self.report_execution(None, None, Duration::ZERO, Some(error));
         }
         result
     }
@@ -211,14 +232,7 @@ impl Session {
         self.observer.transaction = Some(parent.or(own));
         if sampled || slow_after.is_some() {
             let recording = Recording::begin(earlier);
-            self.observer.running = Some(Box::new(Observation {
-                recording,
-                slow_after,
-                parent,
-                ids,
-                retries: 0,
-                custom_plan: None,
-            }));
+            self.observer.running = Some(Box::new(Observation { recording, slow_after, parent, ids }));
         }
     }
 
@@ -232,9 +246,9 @@ impl Session {
     }
 
     /// `prepared` is `None` for an implicit commit.
-    fn end_recording(&mut self, prepared: Option<&Prepared>, error: Option<&Error>) {
+    fn end_recording(&mut self, prepared: Option<&Prepared>, plan: Option<&Query>, error: Option<&Error>) {
         let Some(running) = self.observer.running.take() else { return };
-        let Observation { recording, slow_after, parent, mut ids, retries, custom_plan } = *running;
+        let Observation { recording, slow_after, parent, mut ids } = *running;
         let recorded = recording.finish();
         let is_slow = slow_after.is_some_and(|limit| recorded.took >= limit);
         if !is_slow && ids.is_none() {
@@ -250,29 +264,21 @@ impl Session {
             // A slow statement is worth a trace, unless its client has decided against one.
             ids = Some(self.new_span(None));
         }
-        // The arguments of EXECUTE are values of parameters, and its text does not say what they are for.
-        let has_arguments = matches!(kind, StatementKind::Execute | StatementKind::Explain)
-            && text.to_ascii_lowercase().contains("execute");
-        let is_secret = has_arguments || sql::is_sensitive(text);
         let mut report = Report {
             command: kind.command_tag().trim_end_matches(" 0"),
-            statement: shorten(if has_arguments { sql::without_constants(text) } else { sql::redact(text) }),
+            statement: shown_text(text, kind, error),
             node: node.coordinator.node(),
             session: shared.pid,
             user: shared.login.session.name.clone(),
             database: shared.database_name.to_string(),
             application: shorten(shared.change_settings(|s| s.get("application_name")).unwrap_or_default()),
-            retries,
+            retries: self.observer.retries,
             sqlstate: error.map(Error::code),
             ended: node.env.clock().wall(),
             recorded,
         };
         if is_slow {
-            let bound = prepared.and_then(Prepared::last_bound);
-            let query = custom_plan.as_deref().or_else(|| bound.as_ref()?.plan());
-            // The constants of a custom plan are values of parameters.
-            let is_secret = is_secret || custom_plan.is_some();
-            let plan = query.map(|query| shorten(exec_operators::explain::for_log(query, is_secret)));
+            let plan = prepared.and_then(|prepared| shown_plan(prepared, plan)).map(|(plan, _)| plan);
             let trace = ids.map(|ids| ids.trace).or(parent.map(|parent| parent.trace_id));
             node.counters.statement_metrics.log_slow(&mut report, plan.as_deref(), trace);
         }

@@ -204,6 +204,7 @@ impl Session {
         // The transaction and its view of the catalog may be gone when a conflict is reported.
         let catalog = self.session_catalog();
         self.count(&error);
+        self.node.report_if_deadlock(&self.shared, &error).await;
         let keeps_locks = self.must_keep_table_locks(&error).then_some("a deadlock after LOCK TABLE");
         let lost_row = self.has_lost_row().then_some("a row has changed since the snapshot");
         let cursor = self.has_cursor_at_kept_snapshot().then_some("a cursor at the snapshot");
@@ -256,6 +257,7 @@ impl Session {
                 Err(Stop::Failed(next)) if is_retryable(&next) && self.log.stay_at.is_none() => {
                     self.count(&next);
                     error = next;
+                    self.node.report_if_deadlock(&self.shared, &error).await;
                 }
                 Err(Stop::Failed(other)) if self.log.stay_at.is_none() => {
                     self.give_up(Outcome::Failed);

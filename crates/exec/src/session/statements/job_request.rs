@@ -198,8 +198,7 @@ impl JobRequest {
             }
             C::SetClusterSetting(name) => {
                 let value = self.text(Argument::SettingValue);
-                node.set_cluster_setting(name, value.as_deref(), &self.session.shared.login.session.name)
-                    .await?;
+                node.set_cluster_setting(name, value.as_deref(), self.session.shared.client()).await?;
                 done
             }
             C::ShowClusterSetting(name) => Reply::Rows(vec![vec![node.show_cluster_setting(name).await?]]),

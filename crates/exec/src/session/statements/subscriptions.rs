@@ -36,6 +36,13 @@ impl Session {
         let (tx, _) = self.parts()?;
         tx.effects.wakes_jobs = true;
         let caller = Caller::new(&mut tx.txn, &statement);
-        subscriptions.change(caller, change, in_block).await
+        subscriptions.change(caller, change, in_block).await?;
+        if let (Some(tx), Some(parsed)) = (&mut self.tx, &prepared.parsed)
+            && self.node.keeps_history()
+            && tx.txn.has_writes()
+        {
+            tx.note_event(&self.shared, "schema changed", parsed.text());
+        }
+        Ok(())
     }
 }

@@ -284,6 +284,7 @@ impl Session {
     ) -> BoxFuture<'a, Result<String>> {
         let (prepared, params) = (portal.prepared.clone(), portal.params.clone());
         Box::pin(async move {
+            let first = self.tx.as_ref().map_or(0, |tx| tx.written_descriptors().len());
             if let Some(tx) = &mut self.tx {
                 if tx.effects.online.draft.is_some() {
                     return Err(exec_builds::needs_blocking("It calls a function that changes the schema."));
@@ -293,11 +294,14 @@ impl Session {
                         exec_operators::dml::boxed(self.run_online(statement, (&prepared, &params), tag))
                             .await?
                 {
+                    self.note_ddl(statement, &prepared, first);
                     return Ok(tag);
                 }
             }
             let tag = self.ddl_context(statement, params).await?.run(statement, tag).await?;
-            self.claim_names().await.map(|()| tag)
+            self.claim_names().await?;
+            self.note_ddl(statement, &prepared, first);
+            Ok(tag)
         })
     }
 
