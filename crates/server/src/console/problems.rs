@@ -124,7 +124,7 @@ pub fn of_past(past: &Past, window: Window) -> Vec<Problem> {
     all
 }
 
-fn symptoms(past: &Past) -> [Symptom; 10] {
+fn symptoms(past: &Past) -> [Symptom; 11] {
     use Tone::{Bad, Warn};
     let mut full = Symptom::new(Bad, "Full disk", "nodes", "full-disk", |_| "Writes were refused".into());
     let mut quorum =
@@ -148,6 +148,8 @@ fn symptoms(past: &Past) -> [Symptom; 10] {
         format!("Open for {}", units::millis(worst / 1e3))
     });
     let mut waits = Symptom::new(Warn, "Lock waits", "waits", "lock-waits", |_| "Statements waited".into());
+    let mut pin =
+        Symptom::new(Warn, "Pin ignored", "events", "slow-statements", |_| "A pin did not fit".into());
     for (node, it) in &past.metrics {
         let note = |symptom: &mut Symptom, value: f64| symptom.note(*node, it.at, it.interval_us, value);
         if it.is_disk_full {
@@ -189,12 +191,13 @@ fn symptoms(past: &Past) -> [Symptom; 10] {
     for (node, it) in &past.events {
         match it.kind.as_str() {
             "quorum lost" => quorum.note(*node, it.at, 0, 0.0),
+            "pin ignored" => pin.note(*node, it.at, 0, 0.0),
             "node lost" => lost.note(*node, it.at, 0, 0.0),
             "node sick" => sick.note(*node, it.at, 0, 0.0),
             _ => {}
         }
     }
-    [full, quorum, lost, sick, low, cpu, slow, errors, long, waits]
+    [full, quorum, lost, sick, low, cpu, slow, errors, long, waits, pin]
 }
 
 impl Symptom {
