@@ -102,6 +102,7 @@ def test_a_hot_row_fires_an_alert_through_each_node(cluster):
     def increment(node, until):
         with node.connect(autocommit=False) as session:
             while time.monotonic() < until:
+                session.execute("SELECT FROM t WHERE k = 1 FOR UPDATE")
                 session.execute("UPDATE t SET n = n + 1 WHERE k = 1")
                 time.sleep(0.005)
                 session.commit()

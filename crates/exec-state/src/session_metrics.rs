@@ -87,24 +87,26 @@ impl Node {
     fn oldest_ordinary_work(&self) -> (Duration, Duration) {
         let jobs = self.jobs_here().into_iter().filter(|job| job.ended.is_none());
         let with_job: Vec<i32> = jobs.filter_map(|job| job.session).map(|(pid, _)| pid).collect();
-        let now = self.now();
-        let (mut transaction, mut statement) = (now, now);
+        let (mut transaction, mut statement) = (Duration::ZERO, Duration::ZERO);
         for session in self.sessions() {
-            let activity = session.activity();
-            if activity.state == "idle"
-                || activity.awaits_job
+            let Some((is_active, began)) = session.busy_since() else { continue };
+            let (awaits_job, query_start, xact_start) =
+                session.read_activity(|it| (it.awaits_job, it.query_start, it.xact_start));
+            // A failed block without a savepoint holds nothing.
+            let holds_nothing = !is_active && xact_start.is_none();
+            if awaits_job
+                || holds_nothing
                 || session.connection.is_replication
                 || with_job.contains(&session.pid)
                 || DUMP_PROGRAMS.contains(&session.client().application.as_str())
             {
                 continue;
             }
-            transaction = transaction.min(activity.xact_start.unwrap_or(activity.query_start));
-            if activity.state == "active" {
-                statement = statement.min(activity.query_start);
+            transaction = transaction.max(self.time_since(began));
+            if is_active {
+                statement = statement.max(self.time_since(query_start));
             }
         }
-        let age = |since: i64| Duration::from_micros(now.abs_diff(since));
-        (age(transaction), age(statement))
+        (transaction, statement)
     }
 }
