@@ -100,6 +100,12 @@ impl Session {
         .await
     }
 
+    /// Opens a session of another role at the same node.
+    pub async fn open_as(&self, user: &str) -> Option<Session> {
+        let (rng, journal) = (self.rng.child(), self.journal.clone());
+        Session::log_in(self.client, &self.network, self.node, (user, "holdfast"), rng, journal).await
+    }
+
     /// Connects to a database of a node.
     pub async fn connect(
         client: &'static str,
@@ -109,10 +115,21 @@ impl Session {
         rng: Rng,
         journal: Rc<Journal>,
     ) -> Option<Session> {
+        Session::log_in(client, network, node, ("root", database), rng, journal).await
+    }
+
+    async fn log_in(
+        client: &'static str,
+        network: &Network,
+        node: Host,
+        (user, database): (&str, &str),
+        rng: Rng,
+        journal: Rc<Journal>,
+    ) -> Option<Session> {
         let connecting = async {
             let stream = network.connect(CLIENTS, &format!("{}:5432", NODES[node])).await.ok()?;
             let mut config = Config::new();
-            config.user("root").dbname(database);
+            config.user(user).dbname(database);
             let (connection, mut socket) = config.connect_raw(stream, NoTls).await.ok()?;
             let notifications: Rc<RefCell<Vec<String>>> = Rc::default();
             let arrived = notifications.clone();

@@ -20,6 +20,7 @@ mod deadlocks;
 mod export;
 mod history;
 mod levels;
+mod limits;
 mod notify;
 mod on_call;
 mod online_ddl;
@@ -151,6 +152,8 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     // These give the run regions, so they run only if they are named.
     ("region-residency", |_| false, || Box::new(region_goals::RegionGoals::new(true))),
     ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),
+    // It would change the events of the seeds that have it, so it runs only if it is named.
+    ("limits", |_| false, || Box::new(limits::Limits::default())),
     // It needs the fault `ambush`, so it runs only if it is named.
     ("stranded", |_| false, || Box::new(stranded::Stranded::default())),
 ];
