@@ -160,6 +160,8 @@ pub struct Node {
     pub shares: Arc<admission::Shares>,
     pub(crate) gateways: OnceLock<Arc<dyn Gateways>>,
     pub(crate) past: OnceLock<Arc<history::History>>,
+    /// Ordinary roles read the history in turns, because no account counts the answers of the nodes.
+    pub(crate) past_scan: tokio::sync::Mutex<()>,
     pub counters: Counters,
     pub statement_stats: StatementStats,
     /// The counters of tables, indexes and databases.
@@ -310,6 +312,7 @@ impl Node {
             waits,
             gateways: OnceLock::new(),
             past: OnceLock::new(),
+            past_scan: tokio::sync::Mutex::default(),
             ids: crate::running_ids::RunningIds::new(&catalog),
             catalog,
             sequences: Sequences::new(&parts.coordinator, &parts.env),

@@ -48,9 +48,11 @@ impl HistoryFilter {
             if let Some(view) = present {
                 session.rights.require(DescriptorId(view), Privileges::SELECT)?;
             }
-            if times.is_empty() {
+            let sees_all = session.rights.user.has_role(system::READ_ALL_STATS);
+            if times.is_empty() || (kind == Kind::Metrics && !sees_all) {
                 return Ok(Vec::new());
             }
+            let _turn = if sees_all { None } else { Some(session.node.past_scan.lock().await) };
             let (from, to) = times.into_inner();
             let all = session.node.history(Query { kind, from, to, query_id, limit: RECORDS_MAX + 1 }).await;
             session.warn_of(&all.missing, "its history is missing, or a part of it");
@@ -60,7 +62,6 @@ impl HistoryFilter {
                     .warn("the history is cut to its newest records: ask for a shorter span of recorded_at");
             }
             let has_role = |role: u32| session.rights.user.has_role(DescriptorId(role));
-            let sees_all = has_role(system::READ_ALL_STATS.0);
             let newest = all.found.into_iter().skip(excess);
             Ok(newest
                 .filter_map(|(node, record)| Some((node, visible(record, sees_all, &has_role)?)))
