@@ -28,6 +28,8 @@ pub struct History {
     env: Env,
     buffers: Arc<Buffers>,
     folder: Option<Arc<Mutex<Folder>>>,
+    /// Reads take turns before they wait for the folder, so that a flush waits for one of them at most.
+    turn: Mutex<()>,
     /// The last wait was in vain, so nobody waits until the folder is free again.
     is_stuck: AtomicBool,
 }
@@ -47,7 +49,7 @@ impl History {
     /// A history that has only its buffers.
     pub fn in_memory(env: Env, metrics: &Registry) -> History {
         let buffers = Arc::new(Buffers::new(metrics));
-        History { env, buffers, folder: None, is_stuck: AtomicBool::new(false) }
+        History { env, buffers, folder: None, turn: Mutex::new(()), is_stuck: AtomicBool::new(false) }
     }
 
     /// Keeps a record. It never waits for the disk: a full buffer drops its oldest records.
@@ -58,7 +60,8 @@ impl History {
     /// The records that match. If the disk does not answer in time, they are those found so far.
     pub async fn read(&self, query: Query) -> Excerpt {
         let (kind, deadline) = (query.kind, Instant::now() + DISK_WAIT_MAX);
-        let folder = self.lock(deadline).await;
+        let turn = timeout_at(deadline, self.turn.lock()).await.ok();
+        let folder = if turn.is_some() { self.lock(deadline).await } else { None };
         let mut selection = Selection::new(query);
         for entry in self.buffers.entries(kind).iter().rev() {
             if selection.wants(Period::at(entry.at))
@@ -114,7 +117,9 @@ impl History {
     ) -> Option<T> {
         let deadline = Instant::now() + DISK_WAIT_MAX;
         let folder = self.lock(deadline).await?;
-        self.run(folder, deadline, work).await
+        let done = self.run(folder, deadline, work).await;
+        self.is_stuck.store(done.is_none(), Ordering::Relaxed);
+        done
     }
 
     async fn lock(&self, deadline: Instant) -> Option<OwnedMutexGuard<Folder>> {
@@ -134,8 +139,6 @@ impl History {
         deadline: Instant,
         work: impl FnOnce(&mut Folder) -> T + Send + 'static,
     ) -> Option<T> {
-        let done = timeout_at(deadline, self.env.run_blocking(move || work(&mut folder))).await.ok();
-        self.is_stuck.store(done.is_none(), Ordering::Relaxed);
-        done
+        timeout_at(deadline, self.env.run_blocking(move || work(&mut folder))).await.ok()
     }
 }
