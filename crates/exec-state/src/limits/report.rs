@@ -9,7 +9,7 @@ use datum::{Datum, Result};
 use proto::SessionStatus;
 use serde::{Deserialize, Serialize};
 
-use super::{CPU_WAIT, Limit, LimitKind, Meter, WAIT_TYPE, storage};
+use super::{CPU_WAIT, Limit, LimitKind, Meter, WAIT_TYPE};
 use crate::gateways::Gathered;
 use crate::node::Node;
 use crate::state::StatementSession;
@@ -85,8 +85,8 @@ pub(crate) async fn rows(session: &StatementSession) -> Result<Vec<Vec<Datum>>> 
     let int8 = |value: u64| Datum::Int8(i64::try_from(value).unwrap_or(i64::MAX));
     let mut rows = Vec::new();
     for limit in limits {
-        let stored = match limit.kind {
-            LimitKind::Storage => Some(storage::measure(node, &limit, limit.value).await?.0),
+        let stored = match &limit.meter {
+            Meter::Storage(storage) => Some(storage.bytes(node, &limit).await?),
             _ => None,
         };
         let role = limit.role.and_then(|id| catalog.role_by_id(id));

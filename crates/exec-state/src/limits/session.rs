@@ -120,14 +120,14 @@ impl SessionLimits {
 
     /// Waits before a statement of the client that is no transaction control.
     pub fn before_statement<'a>(&'a self, kind: StatementKind, tx: Option<&Tx>) -> BoxFuture<'a, ()> {
-        use StatementKind::{Delete, Insert, Merge, Select, Update};
+        use StatementKind::{Delete, Insert, Merge, Select, Session, Show, Update};
         let has_writes = tx.is_some_and(|tx| tx.txn.has_writes());
         let has_locks = has_writes || tx.is_some_and(Tx::has_locks);
         let writes = matches!(kind, Insert | Update | Delete | Merge);
         let mut state = self.state.lock();
         state.only_deletes = match kind {
             Delete => !has_writes || state.only_deletes,
-            Select => has_writes && state.only_deletes,
+            Select | Session(_) | Show => has_writes && state.only_deletes,
             _ => false,
         };
         let estimate = state.paid.1.min(SMALL_COMMIT_BYTES);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Span;
-use catalog::{DescriptorId, RelationKind, Snapshot, keys};
+use catalog::{RelationKind, Snapshot, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use parking_lot::Mutex;
@@ -29,7 +29,8 @@ const FRESH_FOR: Duration = Duration::from_secs(2);
 const COUNTED_BYTES_MAX: u64 = 8 << 20;
 /// The time for counting, in one measurement.
 const COUNT_WITHIN: Duration = Duration::from_secs(2);
-/// DELETE may write rows too, by triggers and foreign keys. For those, the limit is higher by this part.
+/// DELETE may write rows too, by triggers and foreign keys. Those may exceed the limit by this part of it, or of
+/// what was stored when it was set.
 const DELETE_MARGIN: u64 = 8;
 
 #[derive(Default)]
@@ -41,6 +42,8 @@ pub(super) struct Storage {
 #[derive(Clone, Copy, Default)]
 struct Usage {
     measured: u64,
+    /// The first measurement. It is above a limit that was lowered.
+    first: Option<u64>,
     /// The bytes of commits that have ended since the last measurement began.
     written: u64,
     /// The bytes of commits under way.
@@ -79,31 +82,51 @@ pub(super) async fn take_room(
     only_deletes: bool,
 ) -> Result<Option<Room>> {
     let Meter::Storage(storage) = &limit.meter else { return Ok(None) };
-    let bytes_max = limit.value + if only_deletes { limit.value / DELETE_MARGIN } else { 0 };
+    let bytes_max = || {
+        let base = limit.value.max(storage.usage().first.unwrap_or(0));
+        if only_deletes { base + base / DELETE_MARGIN } else { limit.value }
+    };
     let room = || Ok(Some(Room { limit: limit.clone(), bytes }));
     let seen = storage.usage();
     let is_measuring = storage.measuring.try_lock().is_err();
-    let is_usable =
-        seen.last.is_some_and(|(at, took)| is_measuring || at.elapsed() < FRESH_FOR.max(took * 20));
-    if is_usable && storage.take(bytes, bytes_max) {
+    let is_usable = seen.is_fresh() || (is_measuring && seen.last.is_some());
+    if is_usable && storage.take(bytes, bytes_max()) {
         return room();
     }
     let _measuring = storage.measuring.lock().await;
     if storage.usage().ended <= seen.begun {
-        storage.renew(node, limit, bytes_max.saturating_sub(bytes)).await?;
+        storage.renew(node, limit, bytes_max().saturating_sub(bytes)).await?;
     }
-    if storage.take(bytes, bytes_max) {
+    if storage.take(bytes, bytes_max()) {
         return room();
     }
     storage.usage.lock().refusals += 1;
-    let usage = storage.usage();
-    let stored = usage.measured + usage.written + usage.pending;
+    let stored = storage.usage().total();
     Err(Error::new(sqlstate::CONFIGURATION_LIMIT_EXCEEDED, format!("{} is exceeded", limit.label))
         .detail(format!("About {stored} bytes are stored, and the transaction adds {bytes}."))
         .hint("DELETE, TRUNCATE and DROP make room."))
 }
 
+impl Usage {
+    fn total(&self) -> u64 {
+        self.measured + self.written + self.pending
+    }
+
+    fn is_fresh(&self) -> bool {
+        self.last.is_some_and(|(at, took)| at.elapsed() < FRESH_FOR.max(took * 20))
+    }
+}
+
 impl Storage {
+    /// The stored bytes, for people. It measures no more often than commits do.
+    pub async fn bytes(&self, node: &Node, limit: &Limit) -> Result<u64> {
+        let _measuring = self.measuring.lock().await;
+        if !self.usage().is_fresh() {
+            self.renew(node, limit, limit.value).await?;
+        }
+        Ok(self.usage().total())
+    }
+
     pub fn refusals(&self) -> u64 {
         self.usage().refusals
     }
@@ -114,7 +137,7 @@ impl Storage {
 
     fn take(&self, bytes: u64, bytes_max: u64) -> bool {
         let mut usage = self.usage.lock();
-        let fits = usage.measured + usage.written + usage.pending + bytes <= bytes_max;
+        let fits = usage.total() + bytes <= bytes_max;
         if fits {
             usage.pending += bytes;
         }
@@ -133,6 +156,7 @@ impl Storage {
         let mut usage = self.usage.lock();
         if is_complete || measured > usage.measured + before.written {
             usage.measured = measured;
+            usage.first.get_or_insert(measured);
             usage.written -= before.written;
         }
         (usage.ended, usage.last) = (before.begun, Some((Instant::now(), began.elapsed())));
@@ -154,7 +178,7 @@ impl Drop for Room {
 
 /// The bytes that count for a limit now, and whether all ranges were measured. While their estimate is above
 /// `count_above`, it counts the rows of tables, the largest first.
-pub(super) async fn measure(node: &Node, limit: &Limit, count_above: u64) -> Result<(u64, bool)> {
+async fn measure(node: &Node, limit: &Limit, count_above: u64) -> Result<(u64, bool)> {
     let (mut present, catalog) = node.read_now().await?;
     let spans = spans_of(limit, &catalog);
     let sizes = node.ranges.sizes(&spans).await.map_err(|error| from_kv(&error))?;
@@ -175,18 +199,19 @@ pub(super) async fn measure(node: &Node, limit: &Limit, count_above: u64) -> Res
 
 /// The tables of a role include those of the roles that it is a member of, because it can give its tables to these.
 fn spans_of(limit: &Limit, catalog: &Snapshot) -> Vec<Span> {
-    let owners: Option<Vec<&str>> = limit.role.map(|role| {
-        let roles = catalog.roles_of(role, DescriptorId(0), false).into_iter();
-        roles.filter_map(|id| catalog.role_by_id(id)).map(|role| role.name.as_str()).collect()
-    });
     let mut spans = Vec::new();
     for database in catalog.databases().filter(|it| limit.database.is_none_or(|id| id == it.id)) {
+        let owners: Option<Vec<&str>> = limit.role.map(|role| {
+            let roles = catalog.roles_of(role, database.id, false).into_iter();
+            roles.filter_map(|id| catalog.role_by_id(id)).map(|role| role.name.as_str()).collect()
+        });
+        let counts = |owner: &str| owners.as_ref().is_none_or(|owners| owners.contains(&owner));
         for table in catalog.tables(database.id).filter(|table| table.kind == RelationKind::Table) {
-            if owners.as_ref().is_none_or(|owners| owners.contains(&table.owner.as_str())) {
+            if counts(&table.owner) {
                 spans.extend(table.spans().iter());
             }
         }
-        if owners.is_none() {
+        if counts(&database.owner) {
             spans.push(keys::storage_span(catalog.large_object_storage(database.id)));
         }
     }

@@ -60,16 +60,31 @@ pub(super) fn answer(
 ) -> BoxFuture<'_, Result<(Bytes, Duration), NoAnswer>> {
     Box::pin(async move {
         let call = decode::<Call>(&message).ok().filter(is_of_one_session).ok_or(NoAnswer::Failed)?;
+        let is_long = is_long_batch(&call);
         let answering = pin!(call.answer(node, from));
         // A node that starts has no sessions to protect.
         let Some(shares) = node.sql().ok().map(|sql| sql.shares.clone()) else {
             let Encoded(answer) = answering.await?;
             return Ok((Bytes::from(answer), Duration::ZERO));
         };
+        if is_long {
+            let waiter = Payer::of_session(shares.clone(), terms.pid);
+            waiter.change(|own| own.clone_from(&terms));
+            if let Some(turn) = waiter.turn_before_statement() {
+                waiter.scope(turn).await;
+            }
+        }
         let payer = Payer::of_request(shares.clone(), terms.clone());
         let Encoded(answer) = payer.scope(interrupt::watch(&charge_long_poll, answering)).await?;
         Ok((Bytes::from(answer), shares.pause(&terms.shares)))
     })
+}
+
+/// A batch that aggregates or joins can read many keys, and does not wait on its way. So it needs a turn before it
+/// begins. If that takes too long, its gateway gives it up and sends ordinary scans.
+fn is_long_batch(call: &Call) -> bool {
+    let Call::Batches { batches, .. } = call else { return false };
+    batches.iter().flat_map(|(_, batch)| &batch.scans).any(|scan| !scan.keeps_rows())
 }
 
 fn charge_long_poll() -> Option<Interrupt> {
