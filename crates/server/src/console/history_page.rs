@@ -24,6 +24,9 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         samples::waits(visit, &past),
         executions(visit, &past),
         samples::sessions(visit, &past),
+        note(
+            "Each second, a node takes samples of at most 32 sessions. The oldest and those that wait come first.",
+        ),
         events(visit, &past),
     ];
     sections.push(match visit.observer.sees_cluster() {

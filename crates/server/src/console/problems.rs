@@ -150,6 +150,7 @@ fn symptoms(past: &Past) -> [Symptom; 11] {
     let mut waits = Symptom::new(Warn, "Lock waits", "waits", "lock-waits", |_| "Statements waited".into());
     let mut pin =
         Symptom::new(Warn, "Pin ignored", "events", "slow-statements", |_| "A pin did not fit".into());
+    let mut waiting = BTreeSet::new();
     for (node, it) in &past.metrics {
         let note = |symptom: &mut Symptom, value: f64| symptom.note(*node, it.at, it.interval_us, value);
         if it.is_disk_full {
@@ -166,8 +167,10 @@ fn symptoms(past: &Past) -> [Symptom; 11] {
         if it.oldest_transaction_us >= TRANSACTION_US {
             note(&mut long, it.oldest_transaction_us as f64);
         }
-        // These waits have not ended, so no statement has counted them yet.
-        if it.waiting_sessions > it.active_sessions / 2 && it.oldest_transaction_us >= SLOW_US {
+        // These waits have not ended, so no statement has counted them yet. One record may have met a short one.
+        if it.waiting_sessions <= it.active_sessions / 2 || it.oldest_transaction_us < SLOW_US {
+            waiting.remove(node);
+        } else if !waiting.insert(*node) {
             note(&mut waits, 0.0);
         }
     }
@@ -350,7 +353,7 @@ mod tests {
             ("Lock waits", |it| (it.waiting_sessions, it.oldest_transaction_us) = (1, SLOW_US)),
         ];
         for (title, change) in cases {
-            let markup = banner_of(&[60], change);
+            let markup = banner_of(&[59, 60], change);
             assert!(markup.contains(title) && markup.matches("<li").count() == 1, "{markup}");
         }
     }
