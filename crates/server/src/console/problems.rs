@@ -1,6 +1,6 @@
 //! [`Problem`]: a line of the banner on the first page, with links to its evidence and to its runbook.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base::NodeId;
 use proto::{RangeMode, RangeStatus};
@@ -10,7 +10,7 @@ use super::html::{Html, Tone, code, text};
 use super::layout::Page;
 use super::overview::{cpu_percent, disk_percent};
 use super::past::{Past, micros};
-use super::window::Window;
+use super::window::{SECOND, Window};
 use super::{Visit, runbooks, statement, units};
 
 /// As in the alerts.
@@ -118,8 +118,9 @@ struct Episode {
 /// What the records of a window show.
 pub fn of_past(past: &Past, window: Window) -> Vec<Problem> {
     let margin = past.interval();
+    let newest: BTreeMap<NodeId, i64> = past.metrics.iter().map(|(node, it)| (*node, it.at)).collect();
     let mut all: Vec<Problem> =
-        symptoms(past).into_iter().filter_map(|symptom| symptom.problem(window, margin)).collect();
+        symptoms(past).into_iter().filter_map(|symptom| symptom.problem(window, margin, &newest)).collect();
     all.extend(worse_plans(past, window));
     all
 }
@@ -219,8 +220,8 @@ impl Symptom {
         self.seen.push(Episode { from, to, worst, nodes: BTreeSet::from([node]) });
     }
 
-    /// Its last episode, with links to those before it.
-    fn problem(self, window: Window, margin: i64) -> Option<Problem> {
+    /// Its last episode, with links to those before it. `newest` has the end of each node's last interval.
+    fn problem(self, window: Window, margin: i64, newest: &BTreeMap<NodeId, i64>) -> Option<Problem> {
         let Symptom { tone, title, says, section, runbook, seen } = self;
         let mut episodes = merged(seen, margin);
         let last = episodes.pop()?;
@@ -229,9 +230,10 @@ impl Symptom {
             format!("{}#{section}", time.link(Page::History.path()))
         };
         let time = |moment: i64| units::time_within(moment, window.span());
+        let lasts_at = |node: &NodeId| newest.get(node).is_some_and(|at| *at < last.to + SECOND / 2);
         let when = if last.from == last.to {
             format!("at {}", time(last.to))
-        } else if window.is_live && last.to >= window.to - 2 * margin {
+        } else if window.is_live && last.to >= window.to - 2 * margin && last.nodes.iter().any(lasts_at) {
             format!("from {} until now", time(last.from))
         } else {
             format!("from {} to {}", time(last.from), time(last.to))
@@ -304,7 +306,6 @@ mod tests {
     use history::Metrics;
 
     use super::super::html::Content as _;
-    use super::super::window::SECOND;
     use super::*;
 
     /// The banner for a minute of one node, whose records are changed in these seconds.
@@ -339,6 +340,12 @@ mod tests {
         ] {
             assert!(markup.contains(part), "{markup}");
         }
+    }
+
+    #[test]
+    fn a_problem_lasts_until_an_interval_is_without_it() {
+        assert!(banner_of(&[60], |it| it.is_disk_full = true).contains("from 00:00:59 until now"));
+        assert!(banner_of(&[59], |it| it.is_disk_full = true).contains("from 00:00:58 to 00:00:59"));
     }
 
     #[test]
