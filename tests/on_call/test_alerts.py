@@ -34,7 +34,7 @@ def work_that_is_expected_to_be_long(node):
         assert session().pgconn.exec_(b"COPY fed FROM STDIN").status == psycopg.pq.ExecStatus.COPY_IN
         session(application_name="pg_dump").execute("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; LOCK fed IN ACCESS SHARE MODE")
         session().pgconn.send_query(b"EXPERIMENTAL CHANGEFEED FOR fed")
-        eventually(lambda: node.sql("SELECT FROM pg_stat_activity WHERE wait_event = 'JobCompletion'"))
+        eventually(lambda: node.sql("SELECT pid FROM pg_stat_activity WHERE wait_event = 'JobCompletion'"))
         yield
 
 
@@ -94,7 +94,7 @@ def test_ordinary_work_fires_no_alert(cluster, tmp_path):
 
 @pytest.mark.long
 def test_a_hot_row_fires_an_alert_through_each_node(cluster):
-    nodes = cluster(3)
+    nodes = cluster(3, localities=["zone=a", "zone=b", "zone=c"])
     nodes[0].sql("CREATE TABLE t (k int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
     nodes.await_replicas()
     leader = nodes.pin_leases()

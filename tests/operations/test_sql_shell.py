@@ -344,7 +344,9 @@ def test_ctrl_c_gives_up_only_the_attempt_to_connect(node, terminal, tmp_path):
         for _ in range(2):
             shell.type(f"{line}\r")
             with silent.accept()[0]:
-                assert "Previous connection kept" in shell.enter("\x03", "holdfast=*> ")
+                shell.type("\x03")
+                shell.expect("Previous connection kept")
+                shell.expect("holdfast=*> ")
         assert " 42\r\n" in shell.enter("SELECT 6 * 7;\r", "holdfast=*> ")
 
         # A script must not go on in the wrong database.
