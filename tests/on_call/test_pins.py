@@ -23,13 +23,17 @@ def test_a_plan_of_one_node_is_pinned_for_all_and_outlasts_a_restart(cluster):
     nodes.await_replicas()
     nodes[0].sql("SET CLUSTER SETTING history.interval = '1s'")
     nodes[0].sql("CREATE TABLE t (id int PRIMARY KEY, k int, v int); CREATE INDEX by_k ON t (k)")
-    nodes[0].sql("INSERT INTO t SELECT i, i, 1 FROM generate_series(1, 500) i; ANALYZE t")
+    nodes[0].sql("INSERT INTO t SELECT i, i, 1 FROM generate_series(1, 500) i")
+    nodes[0].sql("ANALYZE t")
     assert nodes[0].sql(QUERY) == [(1,)]
     eventually(lambda: nodes[1].sql(RECORDS))
     [(queryid, planid)] = nodes[1].sql(RECORDS)
-    nodes[0].sql("UPDATE t SET k = 1; ANALYZE t")
+    nodes[0].sql("UPDATE t SET k = 1")
+    nodes[0].sql("ANALYZE t")
+    assert "Seq Scan" in plan_at(nodes[2])
 
     with nodes[2].connect() as app:
+        app.execute("SET enable_indexscan = off; SET enable_bitmapscan = off")
         app.execute("PREPARE p (int) AS SELECT sum(v) FROM t WHERE k = $1")
         assert app.execute("EXECUTE p (1)").fetchall() == [(500,)]
         assert "Seq Scan" in plan(app, "EXECUTE p (1)")
