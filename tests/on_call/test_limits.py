@@ -116,11 +116,11 @@ def test_a_startup_option_does_not_lift_a_limit_and_a_dump_keeps_it(start):
     source.sql("CREATE DATABASE shop")
     source.sql("ALTER ROLE batch SET cpu_share_limit = 20; ALTER DATABASE shop SET storage_limit = '10GB'")
     source.sql("ALTER ROLE batch IN DATABASE shop SET memory_limit = '64MB'")
-    with pytest.raises(psycopg.OperationalError, match="only for a role or a database"):
+    with pytest.raises(psycopg.OperationalError, match='parameter "cpu_share_limit"'):
         connect(source, "batch", options="-c cpu_share_limit=100")
     dumps = (["pg_dumpall", "--roles-only", "--dbname", source.url()], ["pg_dump", "--create", source.url("shop")])
     lines = itertools.chain.from_iterable(subprocess.check_output(dump, text=True).splitlines() for dump in dumps)
-    psql(target.url(), stdin="\n".join(line for line in lines if not line.startswith("CREATE ROLE root")))
+    psql(target.url(), stdin="\n".join(line for line in lines if line not in ("CREATE ROLE root;", "CREATE ROLE postgres;")))
     assert target.sql(LIMITS) == [
         ("batch", None, "cpu_share_limit", 20),
         ("batch", "shop", "memory_limit", 64 << 20),
