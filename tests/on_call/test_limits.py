@@ -41,7 +41,7 @@ def running(node, user, statement, count):
                 session.execute(statement)
                 done[number] += 1
 
-    def rate(seconds=3):
+    def rate(seconds):
         before, began = sum(done), time.monotonic()
         time.sleep(seconds)
         return (sum(done) - before) / (time.monotonic() - began)
@@ -69,15 +69,17 @@ def check_gate(gateway, heavy, full_node):
     """The limit is set at the node that is full, while all heavy statements are running."""
     with running(full_node, "shop", "SELECT v FROM small WHERE k = 1", 1) as rate:
         rate(1)
-        alone = rate()
+        alone = rate(5)
         with running(gateway, "batch", heavy, SESSIONS):
             eventually(lambda: sessions_where(gateway, "state = 'active'") >= SESSIONS - 4, what="the heavy statements")
             full_node.sql("ALTER ROLE batch SET cpu_share_limit = 10")
             eventually(lambda: sessions_where(gateway, "wait_event_type = 'Limit'") > SESSIONS * 0.8, 180, "their waits", 0.5)
-            # Other tests share the machine, so the best of some measurements counts.
-            eventually(lambda: rate() >= alone / 2, 30, f"half of {alone:.0f} statements a second")
+            beside = rate(10)
             used, waits = full_node.sql(f"SELECT used, waits FROM holdfast_limits WHERE node_id = {full_node.id}")[0]
-            assert used <= 25 and waits > 0
+        # Other tests share the machine, so its speed is measured before and after.
+        alone = (alone + rate(5)) / 2
+    print(f"{alone:.0f} statements a second alone, and {beside:.0f} beside the role, which has used {used} %")
+    assert beside >= alone / 2 and used <= 25 and waits > 0
     full_node.sql("ALTER ROLE batch RESET cpu_share_limit")
 
 
