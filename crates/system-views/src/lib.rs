@@ -85,9 +85,8 @@ pub use index_builds::IndexBuild;
 pub use key_values::KeyValues;
 pub use legacy_objects::{LegacyObject, legacy_objects};
 pub use past::history_kind;
-pub use plan_pins::{PinStatus, is_pin_view};
+pub use plan_pins::PinStatus;
 pub use procs::{function_name, functions_named};
-pub use review::is_review_view;
 pub use routine_text::{name as routine_name, signature as routine_signature};
 pub use scan_keys::{ScanKeys, best_key};
 pub use state::{
@@ -176,6 +175,16 @@ pub fn by_id(id: DescriptorId) -> Option<&'static VirtualTable> {
     static BY_OID: LazyLock<HashMap<u32, &VirtualTable>> =
         LazyLock::new(|| TABLES.iter().copied().flatten().map(|found| (found.table.oid, found)).collect());
     BY_OID.get(&id.0).copied()
+}
+
+/// If version 0.4.0 does not have this view: how an error names a stored query of it.
+pub fn new_in_0_5(id: DescriptorId) -> Option<&'static str> {
+    match by_id(id)?.table.name {
+        "holdfast_definitions_to_review" => Some("a stored query of holdfast_definitions_to_review"),
+        "holdfast_limits" => Some("a stored query of holdfast_limits"),
+        "holdfast_plan_pins" => Some("a stored query of holdfast_plan_pins"),
+        _ => history_kind(id).map(|_| "a stored query of a view of the history"),
+    }
 }
 
 /// The lists of virtual tables, one per file.

@@ -27,11 +27,6 @@ pub struct PinStatus {
     pub pinned_by: String,
 }
 
-/// Whether this is holdfast_plan_pins, which version 0.4.0 does not have.
-pub fn is_pin_view(id: DescriptorId) -> bool {
-    id.0 == HOLDFAST_PLAN_PINS.oid
-}
-
 /// A role sees the pins of the databases that it owns. The others need pg_read_all_stats.
 fn pins(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&HOLDFAST_PLAN_PINS);

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use catalog::system_tables::statistics::HOLDFAST_DEFINITIONS_TO_REVIEW;
-use catalog::{Choices, DescriptorId, Doubt, SessionCatalog};
+use catalog::{Choices, Doubt, SessionCatalog};
 use datum::{Batch, Datum, Result};
 use sql::StoredDefinition;
 use sql::deparse::quote_identifier;
@@ -15,11 +15,6 @@ use super::{VirtualContext, VirtualTable, policies, routine_text, virtual_table}
 
 /// The tables of this file.
 pub static TABLES: &[VirtualTable] = &[virtual_table(&HOLDFAST_DEFINITIONS_TO_REVIEW, definitions)];
-
-/// Whether this is holdfast_definitions_to_review, which version 0.4.0 does not have.
-pub fn is_review_view(id: DescriptorId) -> bool {
-    id.0 == HOLDFAST_DEFINITIONS_TO_REVIEW.oid
-}
 
 fn definitions(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&HOLDFAST_DEFINITIONS_TO_REVIEW);

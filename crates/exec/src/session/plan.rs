@@ -273,28 +273,14 @@ impl Session {
                     "a stored query of the system tables of PostgreSQL 18",
                 )?;
             }
-            if uses
-                .tables
-                .iter()
-                .any(|used| used.table.0 == catalog::system_tables::statistics::HOLDFAST_LIMITS.oid)
-            {
-                self.node.require_version(Version::RELEASE_0_5, "a stored query of holdfast_limits")?;
-            }
             if uses.tables.iter().any(|used| system_views::is_multi_range_view(used.table)) {
                 self.node.require_version(
                     Version::RELEASE_0_4,
                     "a stored query of holdfast_multi_range_statements",
                 )?;
             }
-            if uses.tables.iter().any(|used| system_views::is_review_view(used.table)) {
-                let what = "a stored query of holdfast_definitions_to_review";
+            if let Some(what) = uses.tables.iter().find_map(|used| system_views::new_in_0_5(used.table)) {
                 self.node.require_version(Version::RELEASE_0_5, what)?;
-            }
-            if uses.tables.iter().any(|used| system_views::history_kind(used.table).is_some()) {
-                self.node.require_version(Version::RELEASE_0_5, "a stored query of a view of the history")?;
-            }
-            if uses.tables.iter().any(|used| system_views::is_pin_view(used.table)) {
-                self.node.require_version(Version::RELEASE_0_5, "a stored query of holdfast_plan_pins")?;
             }
             if uses.tables.iter().any(names_new_column) {
                 sql_eval::expr::Session::note_new_feature(session, "columns of stored jobs in holdfast_jobs");
