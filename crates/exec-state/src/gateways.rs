@@ -11,6 +11,7 @@ use crate::counters::{CounterFilter, NodeCounters};
 use crate::jobs::Job;
 use crate::locks::NodeLocks;
 use crate::notify::Outgoing;
+use crate::plan_pins::OutlineAnswer;
 use crate::running_ids::{IdReport, IdStatus};
 use crate::statement_stats::{StatementKey, StatementReport};
 
@@ -40,8 +41,8 @@ pub trait Gateways: Announcer {
     /// The statement statistics of each other node.
     fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>>;
 
-    /// The outline of a plan, from each other node that knows it.
-    fn outlines(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, Gathered<Vec<Vec<u8>>>>;
+    /// What each other node has found of a plan.
+    fn outlines(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, Gathered<Vec<(NodeId, OutlineAnswer)>>>;
 
     /// Resets statement statistics at all other nodes. Returns those that have not answered.
     fn reset_statements(&self, filter: StatementKey) -> BoxFuture<'_, Vec<NodeId>>;

@@ -18,7 +18,7 @@ use sql::plan::{Pin, Pinning, Query};
 pub use system_views::PinStatus;
 use txn::TxnOptions;
 
-pub use self::changes::PinChange;
+pub use self::changes::{OutlineAnswer, PinChange};
 pub use self::record::outline;
 use self::record::{Record, StoredPin};
 use crate::error::from_repeatable;

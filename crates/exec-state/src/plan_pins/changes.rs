@@ -2,11 +2,13 @@
 
 use std::sync::atomic::Ordering;
 
+use base::NodeId;
 use catalog::{DescriptorId, keys};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use history::Kind;
 use proto::BoxFuture;
+use serde::{Deserialize, Serialize};
 use txn::TxnOptions;
 
 use super::missing;
@@ -14,6 +16,7 @@ use super::record::{Record, StoredPin, pin_of};
 use crate::builtins::void;
 use crate::cluster_settings::next_pins_generation;
 use crate::error::from_txn;
+use crate::gateways::Gathered;
 use crate::node::Node;
 use crate::state::{AsyncOperation, StatementSession, read_only};
 
@@ -27,6 +30,17 @@ pub struct PinChange {
     query_id: u64,
     /// `None` removes the pin.
     plan_id: Option<u64>,
+}
+
+/// What a node has found of a plan.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum OutlineAnswer {
+    /// The outline. It is empty if the plan cannot be pinned.
+    Found(Vec<u8>),
+    /// Neither its memory nor its history has the plan.
+    Unknown,
+    /// It could search only a part of its history, and that lacks the plan.
+    Unfinished,
 }
 
 impl StatementSession {
@@ -78,16 +92,15 @@ impl StatementSession {
     /// The outline of a plan that a node knows, and that can still fit.
     async fn find_outline(&self, query_id: u64, plan_id: u64) -> Result<Vec<u8>> {
         let (node, database) = (&self.node, self.shared.database.0);
-        let mut found = node.outline_here(database, query_id, plan_id).await;
-        if found.is_none()
-            && let Some(gateways) = node.gateways.get()
-        {
-            let answers = gateways.outlines(database, query_id, plan_id).await;
-            found = answers.found.into_iter().next();
-            if found.is_none() {
-                self.warn_of(&answers.missing, "it may know the plan");
-            }
-        }
+        let own = node.outline_here(database, query_id, plan_id).await;
+        let is_found = matches!(own, OutlineAnswer::Found(_));
+        let mut answers = match node.gateways.get() {
+            Some(gateways) if !is_found => gateways.outlines(database, query_id, plan_id).await,
+            _ => Gathered { found: Vec::new(), missing: Vec::new() },
+        };
+        answers.found.push((node.coordinator.node(), own));
+        let Gathered { found, missing: unsearched } = first_outline(answers);
+        self.warn_of(&unsearched, "it may know the plan");
         let what = format!("plan {} of statement {}", plan_id.cast_signed(), query_id.cast_signed());
         let Some(outline) = found else {
             let message = format!("{what} is not known in database \"{}\"", self.shared.database_name);
@@ -109,11 +122,11 @@ impl StatementSession {
 }
 
 impl Node {
-    /// The outline of a plan, from the memory or the history of this node. It is empty if the plan cannot be pinned.
-    pub fn outline_here(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, Option<Vec<u8>>> {
+    /// The outline of a plan, from the memory or the history of this node.
+    pub fn outline_here(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, OutlineAnswer> {
         Box::pin(async move {
             if let Some(outline) = self.statement_stats.outline(database, query_id, plan_id) {
-                return Some(outline);
+                return OutlineAnswer::Found(outline);
             }
             let query = history::Query {
                 kind: Kind::Statement,
@@ -122,12 +135,7 @@ impl Node {
                 query_id: Some(query_id),
                 limit: usize::MAX,
             };
-            self.history_here(query).await.records.into_iter().find_map(|record| match record {
-                history::Record::Statement(it) if (it.database, it.plan_id) == (database, plan_id) => {
-                    Some(it.outline)
-                }
-                _ => None,
-            })
+            outline_in(self.history_here(query).await, database, plan_id)
         })
     }
 
@@ -160,6 +168,30 @@ impl Node {
     }
 }
 
+/// Searches the records of one statement.
+fn outline_in(excerpt: history::Excerpt, database: u32, plan_id: u64) -> OutlineAnswer {
+    let otherwise = if excerpt.is_partial { OutlineAnswer::Unfinished } else { OutlineAnswer::Unknown };
+    let found = excerpt.records.into_iter().find_map(|record| match record {
+        history::Record::Statement(it) if (it.database, it.plan_id) == (database, plan_id) => Some(it.outline),
+        _ => None,
+    });
+    found.map_or(otherwise, OutlineAnswer::Found)
+}
+
+/// Without an outline, the nodes that have not searched all of their history count as missing too.
+fn first_outline(answers: Gathered<Vec<(NodeId, OutlineAnswer)>>) -> Gathered<Option<Vec<u8>>> {
+    let mut silent = answers.missing;
+    for (node, answer) in answers.found {
+        match answer {
+            OutlineAnswer::Found(outline) => return Gathered { found: Some(outline), missing: Vec::new() },
+            OutlineAnswer::Unknown => {}
+            OutlineAnswer::Unfinished => silent.push(node),
+        }
+    }
+    silent.sort();
+    Gathered { found: None, missing: silent }
+}
+
 fn replace(pins: &mut Vec<StoredPin>, key: (u32, u64), new: Option<StoredPin>) -> Result<()> {
     let count = pins.len();
     pins.retain(|pin| (pin.database, pin.query_id) != key);
@@ -182,4 +214,23 @@ fn replace(pins: &mut Vec<StoredPin>, key: (u32, u64), new: Option<StoredPin>) -
         return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "too many pinned plans").detail(limits));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_has_searched_a_part_of_its_history_may_know_the_plan() {
+        let without = |is_partial: bool| outline_in(history::Excerpt { records: Vec::new(), is_partial }, 1, 1);
+        let found = vec![(NodeId(1), without(true)), (NodeId(2), without(false))];
+        let none = first_outline(Gathered { found, missing: vec![NodeId(3)] });
+        assert!(none.found.is_none());
+        assert_eq!(none.missing, [NodeId(1), NodeId(3)]);
+
+        let found = vec![(NodeId(1), without(true)), (NodeId(2), OutlineAnswer::Found(vec![7]))];
+        let some = first_outline(Gathered { found, missing: vec![NodeId(3)] });
+        assert_eq!(some.found, Some(vec![7_u8]));
+        assert!(some.missing.is_empty());
+    }
 }

@@ -11,6 +11,7 @@ use exec::counters::{CounterFilter, NodeCounters};
 use exec::jobs::Job;
 use exec::locks::NodeLocks;
 use exec::notify::Outgoing;
+use exec::plan_pins::OutlineAnswer;
 use exec::running_ids::{IdReport, IdStatus};
 use exec::statement_stats::{StatementKey, StatementReport};
 use exec::{CopyStatus, Gathered, IndexBuild};
@@ -188,12 +189,9 @@ impl exec::Gateways for OtherGateways {
         Box::pin(async move { self.0.peers.ask_all_within(&call, HISTORY_WITHIN).await })
     }
 
-    fn outlines(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, Gathered<Vec<Vec<u8>>>> {
+    fn outlines(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, Gathered<Vec<(NodeId, OutlineAnswer)>>> {
         let call = Measurement::outline(database, query_id, plan_id);
-        Box::pin(async move {
-            let all = self.0.peers.ask_all_within(&call, HISTORY_WITHIN).await;
-            all.map(|found| found.into_iter().filter_map(|(_, outline)| outline).collect())
-        })
+        Box::pin(async move { self.0.peers.ask_all_within(&call, HISTORY_WITHIN).await })
     }
 
     fn limits(&self) -> BoxFuture<'_, Gathered<Vec<(NodeId, Vec<exec::LimitUsage>)>>> {

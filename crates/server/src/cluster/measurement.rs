@@ -4,6 +4,7 @@ use base::version::Version;
 use base::{RangeId, Span, Timestamp};
 use exec::counters::{CounterFilter, NodeCounters};
 use exec::locks::NodeLocks;
+use exec::plan_pins::OutlineAnswer;
 use exec::running_ids::{IdReport, IdStatus};
 use exec::{CopyStatus, IndexBuild};
 
@@ -48,6 +49,6 @@ calls! {
     /// Records of its history.
     History history(query: history::Query) -> history::Excerpt, V8 => node.sql()?.history_here(query).await;
     /// The outline of a plan that it knows.
-    Outline outline(database: u32, query_id: u64, plan_id: u64) -> Option<Vec<u8>>, V8
+    Outline outline(database: u32, query_id: u64, plan_id: u64) -> OutlineAnswer, V8
         => node.sql()?.outline_here(database, query_id, plan_id).await;
 }
