@@ -42,7 +42,12 @@ pub trait Gateways: Announcer {
     fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>>;
 
     /// What each other node has found of a plan.
-    fn outlines(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, Gathered<Vec<(NodeId, OutlineAnswer)>>>;
+    fn outlines(
+        &self,
+        database: u32,
+        query_id: u64,
+        plan_id: u64,
+    ) -> BoxFuture<'_, Gathered<Vec<(NodeId, OutlineAnswer)>>>;
 
     /// Resets statement statistics at all other nodes. Returns those that have not answered.
     fn reset_statements(&self, filter: StatementKey) -> BoxFuture<'_, Vec<NodeId>>;

@@ -172,7 +172,9 @@ impl Node {
 fn outline_in(excerpt: history::Excerpt, database: u32, plan_id: u64) -> OutlineAnswer {
     let otherwise = if excerpt.is_partial { OutlineAnswer::Unfinished } else { OutlineAnswer::Unknown };
     let found = excerpt.records.into_iter().find_map(|record| match record {
-        history::Record::Statement(it) if (it.database, it.plan_id) == (database, plan_id) => Some(it.outline),
+        history::Record::Statement(it) if (it.database, it.plan_id) == (database, plan_id) => {
+            Some(it.outline)
+        }
         _ => None,
     });
     found.map_or(otherwise, OutlineAnswer::Found)
@@ -222,7 +224,8 @@ mod tests {
 
     #[test]
     fn a_node_that_has_searched_a_part_of_its_history_may_know_the_plan() {
-        let without = |is_partial: bool| outline_in(history::Excerpt { records: Vec::new(), is_partial }, 1, 1);
+        let without =
+            |is_partial: bool| outline_in(history::Excerpt { records: Vec::new(), is_partial }, 1, 1);
         let found = vec![(NodeId(1), without(true)), (NodeId(2), without(false))];
         let none = first_outline(Gathered { found, missing: vec![NodeId(3)] });
         assert!(none.found.is_none());

@@ -189,7 +189,12 @@ impl exec::Gateways for OtherGateways {
         Box::pin(async move { self.0.peers.ask_all_within(&call, HISTORY_WITHIN).await })
     }
 
-    fn outlines(&self, database: u32, query_id: u64, plan_id: u64) -> BoxFuture<'_, Gathered<Vec<(NodeId, OutlineAnswer)>>> {
+    fn outlines(
+        &self,
+        database: u32,
+        query_id: u64,
+        plan_id: u64,
+    ) -> BoxFuture<'_, Gathered<Vec<(NodeId, OutlineAnswer)>>> {
         let call = Measurement::outline(database, query_id, plan_id);
         Box::pin(async move { self.0.peers.ask_all_within(&call, HISTORY_WITHIN).await })
     }
