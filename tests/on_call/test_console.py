@@ -153,6 +153,10 @@ def test_a_role_sees_only_its_own_past(past, ops):
     assert "55P03" not in ann.awaits("/history", "need the privilege SELECT on holdfast_execution_history")
     past.sql("GRANT SELECT ON holdfast_execution_history TO PUBLIC")
 
+    past.sql("REVOKE SELECT ON pg_stat_activity, pg_stat_statements FROM PUBLIC")
+    assert "of_ann" not in ann.awaits("/history", "SELECT on pg_stat_activity", "SELECT on pg_stat_statements")
+    past.sql("GRANT SELECT ON pg_stat_activity, pg_stat_statements TO PUBLIC")
+
 
 def test_each_runbook_is_served_and_its_links_lead_to_others(ops):
     pages = {file.stem: ops.get(f"/runbooks?name={file.stem}") for file in (ROOT / "docs/operate/runbooks").glob("*.md")}

@@ -12,6 +12,8 @@ const WORSE_TIMES: f64 = 2.0;
 const WORSE_MILLIS: f64 = 1.0;
 /// Fewer calls say nothing about a plan.
 const CALLS_MIN: u64 = 3;
+/// Each plan is compared with each other one, and a statement can have a plan for each of thousands of schemas.
+pub const PLANS_MAX: usize = 100;
 
 /// The sums of some intervals.
 pub struct Cost<'a> {
@@ -71,9 +73,11 @@ impl<'a> Cost<'a> {
     }
 }
 
-/// The plans in the intervals of one statement, in the order in which they came.
+/// The plans in the intervals of one statement, in the order in which they came. Of more than [`PLANS_MAX`], those
+/// with the highest total time.
 pub fn plans<'a>(intervals: impl Iterator<Item = &'a StatementInterval>) -> Vec<Cost<'a>> {
     let mut plans = Cost::by(intervals.filter(|it| it.plan_id != 0), |it| (it.database, it.plan_id));
+    plans.truncate(PLANS_MAX);
     plans.sort_by_key(|plan| plan.first.at);
     plans
 }
@@ -138,6 +142,14 @@ mod tests {
             plan_changes(&mended).iter().map(|it| (it.after.at, it.after.plan_id)).collect();
         assert_eq!(changes, [(2_000_000, 8), (4_000_000, 7)]);
         assert!(!is_second_plan_worse(&intervals(&[(1, 7, 50), (2, 8, 1)])));
+    }
+
+    #[test]
+    fn of_very_many_plans_the_dearest_are_kept() {
+        let many: Vec<(i64, u64, u64)> = (1..=150_u64).map(|plan| (plan.cast_signed(), plan, plan)).collect();
+        let all = intervals(&many);
+        let kept: Vec<u64> = plans(all.iter().map(|(_, it)| it)).iter().map(|it| it.first.plan_id).collect();
+        assert_eq!(kept, (51..=150_u64).collect::<Vec<u64>>());
     }
 
     #[test]

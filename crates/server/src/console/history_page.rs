@@ -47,12 +47,13 @@ fn statements(visit: &Visit<'_>, past: &Past) -> Html {
     let total: f64 = all.iter().map(|cost| cost.sum(|it| it.total_us) as f64).sum();
     let row = |cost: &Cost<'_>| {
         let plans = costs::plans(cost.intervals.iter().copied()).len();
+        let more = if plans == costs::PLANS_MAX { " or more" } else { "" };
         let total_us = cost.sum(|it| it.total_us);
         [
             html!(
                 "{}{}",
                 statement::named(visit, cost.last),
-                if plans > 1 { Tone::Warn.badge(format!("{plans} plans")) } else { Html::default() }
+                if plans > 1 { Tone::Warn.badge(format!("{plans} plans{more}")) } else { Html::default() }
             ),
             html!(r#"{}<progress max="{}" value="{}"></progress>"#, units::micros(total_us), total, total_us),
             text(units::count(cost.calls())),

@@ -56,14 +56,14 @@ impl Past {
         let mut asked = Vec::new();
         let mut reads = Vec::new();
         for (kind, name, view, limit) in SOURCES {
-            if !kinds.contains(&kind) {
+            if !kinds.contains(&kind) || (kind == Kind::Metrics && !visit.observer.sees_cluster()) {
                 continue;
             }
-            if visit.observer.may_read(view) {
+            if let Some(view) = refused_view(visit, kind, view) {
+                gaps.push(warning(format!("The {name} need the privilege SELECT on {view}.")));
+            } else {
                 asked.push((name, limit));
                 reads.push(sql.history(Query { kind, from: window.from, to: window.to, query_id, limit }));
-            } else {
-                gaps.push(warning(format!("The {name} need the privilege SELECT on {view}.")));
             }
         }
         let answers = join_all(reads).await;
@@ -113,6 +113,16 @@ impl Past {
     }
 }
 
+/// A view that the reader lacks for a kind of record. As in SQL, it needs the kind's own and that of the present.
+fn refused_view(visit: &Visit<'_>, kind: Kind, own: &'static str) -> Option<&'static str> {
+    let present = match kind {
+        Kind::Metrics => own,
+        Kind::Statement => "pg_stat_statements",
+        Kind::Session | Kind::Execution | Kind::Event => "pg_stat_activity",
+    };
+    [own, present].into_iter().find(|view| !visit.observer.may_read(view))
+}
+
 /// A duration of a record, to compute with moments.
 pub fn micros(duration_us: u64) -> i64 {
     duration_us.min(1 << 52).cast_signed()
@@ -146,8 +156,8 @@ impl<T> Shared<T> {
         if !sees_cluster {
             return Arc::new(new.await);
         }
-        let may_read = SOURCES.map(|(_, _, view, _)| visit.observer.may_read(view));
-        let recent = self.entry(format!("{name} {may_read:?} {}", visit.query));
+        let refused = SOURCES.map(|(kind, _, view, _)| refused_view(visit, kind, view));
+        let recent = self.entry(format!("{name} {refused:?} {}", visit.query));
         let kept_min = Duration::from_micros((visit.window().span() / KEPT_PARTS).unsigned_abs());
         recent.get_kept(kept_min, KEPT_MAX, new).await
     }

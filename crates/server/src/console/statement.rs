@@ -72,9 +72,14 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         true => html!(r#"<p class="empty">No plan was recorded in this time.</p>"#),
         false => shown.iter().map(|at| plan(visit, &plans, *at, &pins)).collect(),
     });
+    let cut = match plans.len() == costs::PLANS_MAX {
+        true => warning(format!("Only the {} plans with the highest total time are listed.", plans.len())),
+        false => Html::default(),
+    };
     let parts = [
         window.controls(&visit.query, "id"),
         past.warnings(),
+        cut,
         summary(&past),
         pins.iter().map(|pin| pin_status(visit, pin)).collect(),
         plots(&past, &plans, window),
