@@ -201,7 +201,9 @@ pub(super) fn last_statement(session: &SessionShared) -> String {
 /// The text that pg_stat_activity has for a session in this state, without secrets.
 pub(crate) fn shown_query(query: &str, state: &str) -> String {
     // The word that marks a secret may have been cut off, or misspelt in a statement that has failed.
-    let is_doubtful = query.len() + 4 > QUERY_BYTES_MAX || state.ends_with("(aborted)") || (state == "idle" && sql::parse(query).is_err());
+    let is_doubtful = query.len() + 4 > QUERY_BYTES_MAX
+        || state.ends_with("(aborted)")
+        || (state == "idle" && sql::parse(query).is_err());
     if is_doubtful { doubtful_text(query) } else { statement_text(query, None) }
 }
 

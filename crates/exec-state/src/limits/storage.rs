@@ -104,7 +104,7 @@ pub(super) async fn take_room(
     let stored = storage.usage().total();
     Err(Error::new(sqlstate::CONFIGURATION_LIMIT_EXCEEDED, format!("{} is exceeded", limit.label))
         .detail(format!("About {stored} bytes are stored, and the transaction adds {bytes}."))
-        .hint("DELETE, TRUNCATE and DROP make room."))
+        .hint("TRUNCATE and DROP make room. So does DELETE, in a large table only after garbage collection."))
 }
 
 impl Usage {

@@ -267,9 +267,9 @@ impl Tx {
         if private_storage.is_some() {
             node.counters.loads.published.inc();
         }
-            for event in ddl_events {
-                node.record_event(event.kind, event.detail, Some(event.client));
-            }
+        for event in ddl_events {
+            node.record_event(event.kind, event.detail, Some(event.client));
+        }
         if let Some(catalog) = published {
             node.catalog.keep(&catalog);
             if node.catalog.limits.generation() != limits_before
