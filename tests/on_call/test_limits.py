@@ -112,6 +112,18 @@ def test_a_limit_reaches_a_running_statement_at_another_node(cluster):
     assert [node for (node,) in first.sql("SELECT node_id FROM holdfast_limits WHERE refusals > 0")] == [second.id]
 
 
+def test_a_large_transaction_leaves_memory_to_the_other_sessions_of_its_role(fresh_node):
+    fresh_node.sql("CREATE ROLE batch LOGIN; CREATE TABLE t (k int PRIMARY KEY, v text)")
+    fresh_node.sql("ALTER ROLE batch SET memory_limit = '8MB'")
+    aggregate = "SELECT count(v) FROM (SELECT array_agg(repeat('y', 1000) || g) v FROM generate_series(1, 500) g) s"
+    with connect(fresh_node, "batch") as writer, connect(fresh_node, "batch") as reader:
+        with writer.transaction():
+            for part in range(40):
+                writer.execute(f"INSERT INTO t SELECT {part} * 1000 + g, repeat('x', 1000) FROM generate_series(1, 250) g")
+                assert reader.execute(aggregate).fetchall() == [(1,)]
+        assert reader.execute("SELECT count(*) FROM t").fetchall() == [(10_000,)]
+
+
 def test_a_startup_option_does_not_lift_a_limit_and_a_dump_keeps_it(start):
     source, target = start(), start()
     source.sql("CREATE ROLE batch LOGIN")

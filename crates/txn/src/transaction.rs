@@ -143,6 +143,11 @@ impl Transaction {
         self.txn.id
     }
 
+    /// Its writes go to a temporary file beyond this size, unless they would do so earlier anyway.
+    pub fn spill_beyond(&mut self, bytes: u64) {
+        self.buffer.spill_beyond(bytes);
+    }
+
     /// The start of the first attempt.
     pub fn age(&self) -> Timestamp {
         self.txn.age

@@ -26,6 +26,8 @@ use crate::state::{SessionShared, Tx};
 
 /// A commit up to this size does not wait with its locks, if its transaction has waited before its first write.
 const SMALL_COMMIT_BYTES: u64 = 8 << 10;
+/// See [`SessionLimits::write_buffer_bytes`].
+const WRITE_BUFFER_PART: u64 = 8;
 
 /// The limits of a session that is no superuser's.
 pub struct SessionLimits {
@@ -109,6 +111,13 @@ impl SessionLimits {
     /// Whether its writes must pass through the write buffer, where they can be counted.
     pub fn counts_writes(&self) -> bool {
         self.state.lock().limits.iter().any(|it| matches!(it.kind, LimitKind::WriteRate | LimitKind::Storage))
+    }
+
+    /// How much of its `memory_limit` the writes of one transaction may keep. The rest is for statements, which would fail.
+    pub fn write_buffer_bytes(&self) -> Option<u64> {
+        let state = self.state.lock();
+        let limits = state.limits.iter().filter(|it| it.kind == LimitKind::Memory);
+        limits.map(|it| it.value / WRITE_BUFFER_PART).min()
     }
 
     pub(super) fn wait_event(&self) -> Option<&'static str> {

@@ -567,6 +567,9 @@ impl Session {
                 self.shared.set_txn(tx.txn.id());
                 tx.row_locks.last_txn = self.last.take();
                 tx.writes.defers_nothing = !may_defer;
+                if let Some(bytes) = self.shared.limits().and_then(|limits| limits.write_buffer_bytes()) {
+                    tx.txn.spill_beyond(bytes);
+                }
                 tx.txn.set_isolation(self.shared.isolation_in_effect());
             }
         }

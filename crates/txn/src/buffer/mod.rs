@@ -140,6 +140,11 @@ impl WriteBuffer {
         }
     }
 
+    /// Lowers the size beyond which it spills.
+    pub fn spill_beyond(&mut self, bytes: u64) {
+        self.bytes_max = self.bytes_max.min(bytes);
+    }
+
     /// Whether memory and files hold no writes. If all writes were rolled back it may still return `false`; the
     /// cursor is then empty.
     pub fn is_empty(&self) -> bool {
