@@ -112,6 +112,9 @@ def test_only_unencrypted_files_show_a_row(start, new_key, is_encrypted):
     shown = marked(files(node))
     assert node.stop() == 0
     shown |= marked(files(node))
+    if not is_encrypted:
+        # The history has the text of the INSERT if that was slow.
+        shown = {path for path in shown if path.parent.name != "history"}
     assert {path.suffix for path in shown} == (set() if is_encrypted else {".log", ".sst"})
     assert f"format {3 if is_encrypted else 2}\n" in (node.directory / "engine/FORMAT").read_text()
     node.start()
