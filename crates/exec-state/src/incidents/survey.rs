@@ -203,13 +203,26 @@ pub(crate) fn shown_query(query: &str, state: &str) -> String {
     // The word that marks a secret may have been cut off, or misspelt in a statement that has failed.
     let is_doubtful = query.len() + 4 > QUERY_BYTES_MAX
         || state.ends_with("(aborted)")
-        || (state == "idle" && sql::parse(query).is_err());
+        || (state == "idle" && (may_have_body(query) || sql::parse(query).is_err()));
     if is_doubtful { doubtful_text(query) } else { statement_text(query, None) }
+}
+
+/// The parser takes the body of a routine as a string, and so misses its syntax errors.
+fn may_have_body(query: &str) -> bool {
+    let mut words = query.split(|c: char| !c.is_alphanumeric() && c != '_');
+    words.any(|word| ["do", "function", "procedure"].iter().any(|it| word.eq_ignore_ascii_case(it)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_idle_session_shows_no_body_that_may_have_failed() {
+        let shown = shown_query("DO $$BEGIN ALTER ROLE a PASWORD 's3'; END$$", "idle");
+        assert_eq!(shown, "DO '<redacted>'");
+        assert_eq!(shown_query("SELECT pg_advisory_lock(7)", "idle"), "SELECT pg_advisory_lock(7)");
+    }
 
     #[test]
     fn a_queue_leads_to_the_oldest_holder_and_a_cycle_ends() {
