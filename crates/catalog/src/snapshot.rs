@@ -324,6 +324,13 @@ impl Snapshot {
         })
     }
 
+    /// The table of a database whose rows are in this storage. That takes a pass over the catalog only if the table
+    /// was truncated or rewritten, or does not exist.
+    pub fn table_of_storage(&self, database: DescriptorId, storage: u32) -> Option<&Arc<TableDescriptor>> {
+        let is_it = |table: &&Arc<TableDescriptor>| table.database == database && table.storage_id == storage;
+        self.table_by_id(DescriptorId(storage)).filter(is_it).or_else(|| self.tables(database).find(is_it))
+    }
+
     /// Every sequence of a database, by id.
     pub fn sequences(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<SequenceDescriptor>> {
         self.note_listing(Listing::Inside(database));

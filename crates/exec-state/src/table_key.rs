@@ -24,7 +24,7 @@ impl<'c> TableKey<'c> {
     /// `None` if it is not a key of the session's database, or of a table that its catalog does not have.
     pub fn decode(key: &Key, catalog: &'c SessionCatalog) -> Option<TableKey<'c>> {
         let KeyOwner { storage, index, mut rest, .. } = KeyOwner::of(key.as_bytes())?;
-        let table = catalog.snapshot.tables(catalog.database).find(|table| table.storage_id == storage)?;
+        let table = catalog.snapshot.table_of_storage(catalog.database, storage)?;
         if index.is_none() && rest.is_empty() {
             return Some(TableKey { table, index: None, bucket: None, values: Vec::new() });
         }

@@ -149,7 +149,7 @@ impl Queues<'_> {
 /// Puts locks into words, without the values of keys.
 pub(crate) struct LockNames {
     catalog: Arc<Snapshot>,
-    /// The table of each storage. To find one takes a pass over the catalog.
+    /// The table of each storage. To find one can take a pass over the catalog.
     tables: HashMap<u32, Option<DescriptorId>>,
 }
 
@@ -166,9 +166,7 @@ impl LockNames {
             Object::Relation { relation, .. } => Some(DescriptorId(*relation)),
             Object::Row(key) => {
                 let Some(storage) = storage_of(key) else { return "a key of the catalog".to_owned() };
-                let find = || {
-                    catalog.tables(database).find(|table| table.storage_id == storage).map(|table| table.id)
-                };
+                let find = || catalog.table_of_storage(database, storage).map(|table| table.id);
                 *self.tables.entry(storage).or_insert_with(find)
             }
         };
