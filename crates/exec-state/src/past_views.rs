@@ -4,13 +4,12 @@ use std::ops::RangeInclusive;
 
 use base::NodeId;
 use catalog::access::Privileges;
-use catalog::system_tables::statistics::{PG_STAT_ACTIVITY, PG_STAT_STATEMENTS};
 use catalog::{DescriptorId, system};
 use datum::Result;
 use history::{Kind, Query, Record};
 use proto::BoxFuture;
 
-use crate::past_visibility::visible;
+use crate::past_visibility::{view_of_present, visible};
 use crate::state::StatementSession;
 
 /// A scan of a view has at most so many records, because they all are in memory at once.
@@ -40,13 +39,8 @@ impl HistoryFilter {
     pub fn gather(self, session: &StatementSession) -> BoxFuture<'_, Result<Vec<(NodeId, Record)>>> {
         Box::pin(async move {
             let HistoryFilter { kind, times, query_id } = self;
-            let present = match kind {
-                Kind::Metrics => None,
-                Kind::Statement => Some(PG_STAT_STATEMENTS.oid),
-                Kind::Session | Kind::Execution | Kind::Event => Some(PG_STAT_ACTIVITY.oid),
-            };
-            if let Some(view) = present {
-                session.rights.require(DescriptorId(view), Privileges::SELECT)?;
+            if let Some(view) = view_of_present(kind) {
+                session.rights.require(DescriptorId(view.oid), Privileges::SELECT)?;
             }
             let sees_all = session.rights.user.has_role(system::READ_ALL_STATS);
             if times.is_empty() || (kind == Kind::Metrics && !sees_all) {

@@ -8,7 +8,18 @@
 //! | statements, samples, executions, events of sessions | those of the roles whose rights it has | pg_stat_activity |
 //! | the blocker in such a record | who it is; what it does only with the rights of its role | pg_stat_activity |
 
-use history::{Blocker, Record};
+use catalog::system_tables::SystemTable;
+use catalog::system_tables::statistics::{PG_STAT_ACTIVITY, PG_STAT_STATEMENTS};
+use history::{Blocker, Kind, Record};
+
+/// The view that shows the same of the present. Who may not read it may not read these records either.
+pub fn view_of_present(kind: Kind) -> Option<&'static SystemTable> {
+    match kind {
+        Kind::Metrics => None,
+        Kind::Statement => Some(&PG_STAT_STATEMENTS),
+        Kind::Session | Kind::Execution | Kind::Event => Some(&PG_STAT_ACTIVITY),
+    }
+}
 
 /// The record without what the reader may not see, or `None` if it may see nothing of it.
 ///

@@ -115,11 +115,7 @@ impl Past {
 
 /// A view that the reader lacks for a kind of record. As in SQL, it needs the kind's own and that of the present.
 fn refused_view(visit: &Visit<'_>, kind: Kind, own: &'static str) -> Option<&'static str> {
-    let present = match kind {
-        Kind::Metrics => own,
-        Kind::Statement => "pg_stat_statements",
-        Kind::Session | Kind::Execution | Kind::Event => "pg_stat_activity",
-    };
+    let present = exec::past_visibility::view_of_present(kind).map_or(own, |view| view.name);
     [own, present].into_iter().find(|view| !visit.observer.may_read(view))
 }
 
