@@ -138,7 +138,7 @@ def a_plan_turns_bad(stage):
     with stage.subject.connect() as session:
         session.execute("CREATE TABLE customers (id int PRIMARY KEY, email text)")
         session.execute("CREATE INDEX customers_by_hash ON customers (md5(lower(email)))")
-        session.execute("INSERT INTO customers SELECT g, repeat('Ab', 200) || g FROM generate_series(1, 10000) g")
+        session.execute("INSERT INTO customers SELECT g, repeat('Ab', 200) || g FROM generate_series(1, 2000) g")
         session.execute("ANALYZE customers")
     with stage.incident("HoldfastStatementsSlower"), stage.subject.connect(application_name="shop") as shop:
 
