@@ -50,6 +50,9 @@ def pgloader(run: Run) -> None:
                 source.execute(f"CREATE INDEX orders_{year}_{column} ON orders_{year} ({column})")
             rows = [(n, 1 + n % 100, f"{year}-01-{1 + n % 28:02}", n / 4) for n in range(500)]
             source.executemany(f"INSERT INTO orders_{year} VALUES (?, ?, ?, ?)", rows)
+    if run.sslmode in ("verify-ca", "verify-full"):
+        # pgloader knows no stricter mode.
+        run.env["PGSSLMODE"] = "require"
     for _ in range(2):
         # pgloader reports a failed statement and goes on.
         output = run.command("pgloader", "--root-dir", str(run.directory), "shop.db", run.url_for("postgresql"))

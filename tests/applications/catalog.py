@@ -6,6 +6,7 @@ from collections.abc import Callable
 from applications import busy, editors, embeddings, libraries, pipelines, servers, services
 from applications.install import CondaForge, Debian, Npm, PyPI, Source, install
 from applications.run import Run
+from applications.site import Site
 
 PG = "pg@8.23.1"
 PSYCOPG2 = "psycopg2-binary==2.9.13"
@@ -44,8 +45,21 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "procrastinate": (PyPI(["procrastinate==3.10.0", "psycopg[binary]==3.3.9"]), busy.procrastinate),
 }
 
+# What an administrator must do for an application, on PostgreSQL too. A superuser runs these statements in its database.
+# `{name}` is the name of the database and of the role that owns it.
+PREPARATIONS: dict[str, list[str]] = {
+    "langchain": ["CREATE EXTENSION vector"],
+    "langgraph": ["CREATE EXTENSION vector"],
+}
 
-def run_application(name: str, directory: pathlib.Path, url: str) -> None:
-    """Installs the application if needed, and uses it on the empty database at `url`."""
+
+def run_application(name: str, directory: pathlib.Path, site: Site, database: str) -> None:
+    """Installs the application if needed, and uses it as the owner of an empty database."""
     source, use = APPLICATIONS[name]
-    use(Run(install(name, source), directory, url))
+    packages = install(name, source)
+    for statement in PREPARATIONS.get(name, []):
+        site.administer(statement.format(name=database), database)
+    try:
+        use(Run(packages, directory, site.url(database)))
+    finally:
+        site.check()

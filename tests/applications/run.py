@@ -36,22 +36,49 @@ def free_port() -> int:
         return int(listener.getsockname()[1])
 
 
+def heading(arguments: tuple[str, ...]) -> bytes:
+    """What the log has before the output of a command."""
+    return f"$ {' '.join(arguments)}\n".encode()
+
+
 class Run:
     """One application on one empty database. Its commands run in `directory`, which is also their home."""
 
     def __init__(self, packages: pathlib.Path, directory: pathlib.Path, url: str) -> None:
-        self.packages, self.directory, self.url = packages, directory, url
-        self.address = urllib.parse.urlsplit(url)
+        self.packages, self.directory = packages, directory
+        address = urllib.parse.urlsplit(url)
+        settings = dict(urllib.parse.parse_qsl(address.query))
+        # Each driver spells these two in its own way in a URL, so `url` has neither. See `announce_tls`.
+        self.sslmode, authority = settings.pop("sslmode", None), settings.pop("sslrootcert", None)
+        self.address = address._replace(query=urllib.parse.urlencode(settings, quote_via=urllib.parse.quote))
+        self.url = self.address.geturl()
         self.log = directory / "log"
         self.log.touch()
         self.servers: list[subprocess.Popen[bytes]] = []
         path = [packages / "bin", packages / "node_modules/.bin", os.environ["PATH"]]
         # Nothing else is inherited: a variable of the user could point the application to another database.
         self.env = {"PATH": os.pathsep.join(map(str, path)), "HOME": str(directory), "LANG": "C.UTF-8",
-                    "DATABASE_URL": url, "DO_NOT_TRACK": "1", "NO_COLOR": "1", "PYTHONUNBUFFERED": "1",
+                    "DATABASE_URL": self.url, "DO_NOT_TRACK": "1", "NO_COLOR": "1", "PYTHONUNBUFFERED": "1",
                     "PYTHONDONTWRITEBYTECODE": "1"}
         if (packages / "node_modules").exists():
             (directory / "node_modules").symlink_to(packages / "node_modules")
+        self.authority = self.write(".postgresql/root.crt", pathlib.Path(authority).read_text()) if authority else None
+        self.announce_tls()
+
+    def announce_tls(self) -> None:
+        """Tells the drivers about TLS behind the back of the application, which may have no setting for it.
+
+        libpq, asyncpg, node-postgres, pgx and lib/pq read the variables. Node.js and OpenSSL have their own for an authority.
+        """
+        if self.sslmode:
+            self.env["PGSSLMODE"] = self.sslmode
+        if self.authority:
+            self.env |= dict.fromkeys(["PGSSLROOTCERT", "NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE"], str(self.authority))
+
+    def tls_query(self) -> str:
+        """`?sslmode=…&sslrootcert=…` or nothing, for the URL of a driver that reads no variables, such as JDBC."""
+        settings = {name: value for name, value in [("sslmode", self.sslmode), ("sslrootcert", self.authority)] if value}
+        return f"?{urllib.parse.urlencode(settings, safe='/')}" if settings else ""
 
     def url_for(self, scheme: str) -> str:
         """The URL with the name of a driver, as SQLAlchemy wants it."""
@@ -83,7 +110,7 @@ class Run:
                 raise Failed(f"`{' '.join(arguments)}` did not end") from None
         if status != 0:
             raise Failed(f"`{' '.join(arguments)}` ended with status {status}")
-        return self.log.read_bytes()[start:].decode(errors="replace").partition("\n")[2]
+        return self.log.read_bytes()[start + len(heading(arguments)):].decode(errors="replace")
 
     def query(self, statement: str) -> str:
         """The rows of a statement, as `psql -At` prints them."""
@@ -100,7 +127,7 @@ class Run:
     def server(self, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
         """Runs a command until the block ends. Then it is killed, with its children."""
         with open(self.log, "ab", buffering=0) as log:
-            log.write(f"$ {' '.join(arguments)}\n".encode())
+            log.write(heading(arguments))
             process = subprocess.Popen(arguments, cwd=self.directory, env=self.env, stdin=subprocess.DEVNULL,
                                        stdout=log, stderr=log, start_new_session=True)
         self.servers.append(process)

@@ -42,6 +42,8 @@ def n8n(run: Run) -> None:
     run.env |= {f"DB_POSTGRESDB_{part.upper()}": str(value) for part, value in run.connection().items()}
     run.env |= {"DB_TYPE": "postgresdb", "N8N_LISTEN_ADDRESS": "127.0.0.1", "N8N_PORT": str(port), "N8N_SECURE_COOKIE": "false",
                 "N8N_RUNNERS_BROKER_PORT": str(free_port()), "N8N_DISABLE_UI": "true", "N8N_DISABLED_MODULES": "mcp-registry"}
+    if run.authority:
+        run.env["DB_POSTGRESDB_SSL_ENABLED"] = "true"
     # These would call the servers of its makers.
     for feature in ("DIAGNOSTICS", "VERSION_NOTIFICATIONS", "TEMPLATES", "COMMUNITY_PACKAGES", "LICENSE_AUTO_RENEW"):
         run.env[f"N8N_{feature}_ENABLED"] = "false"
@@ -73,6 +75,9 @@ def redmine(run: Run) -> None:
     port = free_port()
     run.env |= {"RAILS_ENV": "production", "REDMINE_LANG": "en", "SCHEMA": str(run.directory / "schema.rb"),
                 "DATABASE_URL": run.url_for("postgresql"), "RAILS_LOG_TO_STDOUT": "1"}
+    # Redmine's Gemfile has the driver only if the package has configured a database.
+    gemfile = "eval_gemfile '/usr/share/redmine/Gemfile'\ngem 'pg' if dependencies.none? { |gem| gem.name == 'pg' }\n"
+    run.env["BUNDLE_GEMFILE"] = str(run.write("Gemfile", gemfile))
     rails = ["env", "--chdir=/usr/share/redmine", "ruby", "bin/rails"]
     run.command(*rails, "db:migrate")
     run.command(*rails, "redmine:load_default_data")
@@ -153,7 +158,7 @@ def synapse(run: Run) -> None:
 
 def unleash(run: Run) -> None:
     port = free_port()
-    run.env |= {"DATABASE_SSL": "false", "HTTP_HOST": "127.0.0.1", "HTTP_PORT": str(port), "CHECK_VERSION": "false",
+    run.env |= {"DATABASE_SSL": "{}" if run.authority else "false", "HTTP_HOST": "127.0.0.1", "HTTP_PORT": str(port), "CHECK_VERSION": "false",
                 "SEND_TELEMETRY": "false", "UNLEASH_DEFAULT_ADMIN_USERNAME": "ann", "UNLEASH_DEFAULT_ADMIN_PASSWORD": PASSWORD}
     # The server migrates its database when it starts.
     with run.server("node", "--input-type=module", "--eval", "import { start } from 'unleash-server'; await start();"):

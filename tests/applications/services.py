@@ -24,6 +24,7 @@ HOST = {parts['host']}:{parts['port']}
 NAME = {parts['database']}
 USER = {parts['user']}
 PASSWD = {parts['password']}
+SSL_MODE = {run.sslmode or 'disable'}
 [server]
 HTTP_ADDR = 127.0.0.1
 HTTP_PORT = {port}

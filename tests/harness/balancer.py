@@ -1,19 +1,21 @@
 """Sends each connection to the next of some addresses: `python balancer.py HOST:PORT …` prints its own port, and ends with its input.
 
+It answers each line of its input with the number of connections that each address has accepted since the last line.
 A process of its own: a driver that waits for an answer may keep every thread of the tests waiting.
 """
 
 import asyncio
+import collections
 import itertools
 import sys
-from collections.abc import Iterator
 
 
-async def serve(turns: Iterator[str], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def serve(addr: str, counts: collections.Counter[str], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     try:
-        there, back = await asyncio.open_connection(*next(turns).split(":"))
+        there, back = await asyncio.open_connection(*addr.split(":"))
     except OSError:
         return writer.close()
+    counts[addr] += 1
 
     async def copy(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
         try:
@@ -30,9 +32,11 @@ async def serve(turns: Iterator[str], reader: asyncio.StreamReader, writer: asyn
 
 async def main(addrs: list[str]) -> None:
     turns = itertools.cycle(addrs)
-    server = await asyncio.start_server(lambda *streams: serve(turns, *streams), "127.0.0.1", 0)
+    counts = collections.Counter[str]()
+    server = await asyncio.start_server(lambda *streams: serve(next(turns), counts, *streams), "127.0.0.1", 0)
     print(server.sockets[0].getsockname()[1], flush=True)
-    await asyncio.to_thread(sys.stdin.read)
+    while await asyncio.to_thread(sys.stdin.readline):
+        print(*(counts.pop(addr, 0) for addr in addrs), flush=True)
 
 
 if __name__ == "__main__":

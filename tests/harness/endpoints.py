@@ -73,8 +73,13 @@ class Balancer(SqlEndpoint):
 
     def __init__(self, addrs: list[str], certs: Certs | None) -> None:
         self.certs = certs
-        self.process = subprocess.Popen([sys.executable, HERE / "balancer.py", *addrs], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.process = subprocess.Popen([sys.executable, HERE / "balancer.py", *addrs], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.sql_addr = f"127.0.0.1:{int(pipe(self.process.stdout).readline())}"
+
+    def take_connections(self) -> list[int]:
+        """How many connections each address has got since the last call."""
+        print(file=pipe(self.process.stdin), flush=True)
+        return [int(count) for count in pipe(self.process.stdout).readline().split()]
 
     def close(self) -> None:
         if self.process.returncode is None:
