@@ -31,7 +31,7 @@ def test_ranges_have_each_row_once_and_read_few_others(database, kind):
         for first, last in itertools.pairwise([0, 1, 3, 1000, 2**32 - 1]):
             query = f"SELECT n FROM t WHERE ctid BETWEEN '({first},0)'::tid AND '({last},0)'::tid"
             found += [n for n, in c.execute(query)]
-            read += next(int(line.split()[-1]) for line, in c.execute(f"EXPLAIN ANALYZE {query}") if "Total Rows Read" in line)
+            read += rows_read(c, query)
         assert sorted(found) == list(range(1, ROWS + 1))
         assert read < ROWS + 10
 
@@ -49,6 +49,56 @@ def test_a_ctid_names_its_row(database, kind):
             assert c.pgconn.exec_params(b"SELECT n FROM t WHERE ctid = $1", [binary], param_formats=[1]).get_value(0, 0) == b"%d" % n
         assert c.execute("SELECT n FROM t WHERE ctid = quote_literal(%s)::tid", [rows[0][0]]).fetchall() == [(1,)]
         assert c.execute("DELETE FROM t WHERE ctid = ANY (%s::tid[])", [list(dict(rows[:20]))]).rowcount == 20
+
+
+def rows_read(connection, statement, *args):
+    plan = psycopg.ClientCursor(connection).execute(f"EXPLAIN ANALYZE {statement}", *args)
+    return next(int(line.split()[-1]) for line, in plan if "Total Rows Read" in line)
+
+
+def fill_partitions(connection):
+    """One partition for each kind of key. Those with integers have the same keys."""
+    connection.execute("CREATE TABLE t (n int, id int NOT NULL, v int DEFAULT 0) PARTITION BY LIST ((n % 4))")
+    for rest, key in enumerate(["(PRIMARY KEY (id))", "(PRIMARY KEY (id))", "(PRIMARY KEY (id, n))", ""]):
+        connection.execute(f"CREATE TABLE t{rest} PARTITION OF t {key} FOR VALUES IN ({rest})")
+    connection.execute(f"INSERT INTO t SELECT n, n / 4 FROM generate_series(1, {4 * ROWS}) n; CREATE INDEX ON t (n); ANALYZE t")
+
+
+def test_a_purge_of_partitions_reads_only_its_batch(database):
+    batch = "FROM t WHERE n < 500 ORDER BY n LIMIT 8"
+    purges = [f"DELETE FROM t WHERE (tableoid, ctid) IN (SELECT tableoid, ctid {batch})",
+              f"DELETE FROM t USING (SELECT tableoid, ctid {batch} FOR UPDATE SKIP LOCKED) b WHERE (t.tableoid, t.ctid) = (b.tableoid, b.ctid)",
+              f"WITH b AS (SELECT tableoid, ctid {batch}) DELETE FROM t USING b WHERE t.tableoid = b.tableoid AND t.ctid = b.ctid"]
+    with connect(database) as c:
+        fill_partitions(c)
+        for done, purge in enumerate(purges, 1):
+            assert rows_read(c, purge) < ROWS, purge
+            assert c.execute("SELECT min(n), count(*) FROM t").fetchall() == [(8 * done + 1, 4 * ROWS - 8 * done)]
+        for condition in (f"ctid IN (SELECT ctid {batch})", f"ctid = ANY (ARRAY(SELECT ctid {batch}))"):
+            assert rows_read(c, f"UPDATE t SET v = 1 WHERE {condition}") < ROWS, condition
+
+
+def test_a_client_names_a_row_of_a_partition(database):
+    with connect(database) as c:
+        fill_partitions(c)
+        rows = c.execute("SELECT tableoid, ctid, n FROM t WHERE id = 130 ORDER BY n").fetchall()
+        assert [ctid for _, ctid, _ in rows[:2]] == ["(1,2)", "(1,2)"]
+        for table, ctid, n in rows:
+            update = "UPDATE t SET v = 1 WHERE tableoid = %s::oid AND ctid = %s"
+            assert c.execute(f"{update} RETURNING tableoid, new.ctid, old.ctid, n", [table, ctid]).fetchall() == [(table, ctid, ctid, n)]
+            assert c.execute(f"SELECT n FROM t{n % 4} WHERE ctid = %s", [ctid]).fetchall() == [(n,)]
+            assert rows_read(c, update, [table, ctid]) < 5
+
+
+def test_the_ctid_of_a_parent_does_not_show_the_key_of_a_child(database):
+    with connect(database) as c:
+        role = f"{c.info.dbname}_reader"
+        c.execute("CREATE TABLE t (n int); CREATE TABLE child (secret text PRIMARY KEY) INHERITS (t); INSERT INTO child VALUES (1, 'x')")
+        c.execute(f"CREATE ROLE {role}; GRANT SELECT ON t TO {role}; SET enforce_privileges = on; SET ROLE {role}")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            c.execute("SELECT ctid FROM t")
+        c.execute(f"RESET ROLE; GRANT SELECT (secret) ON child TO {role}; SET ROLE {role}")
+        assert c.execute("SELECT count(ctid) FROM t").fetchall() == [(1,)]
 
 
 def test_subscripts_give_the_page_and_the_item(database):

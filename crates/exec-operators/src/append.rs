@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use catalog::Partitions;
-use datum::Result;
+use catalog::{DescriptorId, Partitions};
+use datum::{Datum, Result};
 use sql::plan::{PartitionLookup, Plan};
 use sql_eval::join::ColumnFilter;
 
@@ -40,9 +40,16 @@ fn inputs_of_key(lookup: &PartitionLookup, cx: &Cx<'_>) -> Option<Range<usize>> 
     let key =
         cx.guess(|cx| lookup.key.iter().map(|part| part.eval(&[], &cx.eval())).collect::<Result<Vec<_>>>())?;
     let catalog = &cx.session().catalog.snapshot;
-    let partitions =
-        Partitions::of(catalog.table_by_id(lookup.table)?, |id| catalog.table_by_id(id).cloned());
-    Some(partitions.of_key(&key).and_then(|table| lookup.inputs.get(&table.id)).cloned().unwrap_or_default())
+    let found = match (lookup.table, key.as_slice()) {
+        (Some(parent), _) => {
+            let partitions =
+                Partitions::of(catalog.table_by_id(parent)?, |id| catalog.table_by_id(id).cloned());
+            partitions.of_key(&key).map(|table| table.id)
+        }
+        (None, [Datum::Oid(table)]) => Some(DescriptorId(*table)),
+        (None, _) => return None,
+    };
+    Some(found.and_then(|table| lookup.inputs.get(&table)).cloned().unwrap_or_default())
 }
 
 impl Operator for Append<'_> {

@@ -129,11 +129,11 @@ pub struct Plan {
 /// Tells which inputs of an `Append` can have rows.
 #[derive(Debug)]
 pub struct PartitionLookup {
-    /// The partitioned table.
-    pub table: DescriptorId,
+    /// The partitioned table. `None` if the key is a `tableoid`.
+    pub table: Option<DescriptorId>,
     /// The values of its key, without columns.
     pub key: Vec<Expr>,
-    /// The positions of the inputs for each partition right below it.
+    /// The positions of the inputs for each partition right below it, or for each `tableoid`.
     pub inputs: base::map::HashMap<DescriptorId, std::ops::Range<usize>>,
 }
 

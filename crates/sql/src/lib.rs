@@ -42,6 +42,7 @@ pub use sql_parser::{
 use sql_parser::{stack, to_characters};
 
 pub use crate::bind::collation::{fits_parent, key_collation, stored_collation_name, yields_to_parent};
+pub use crate::bind::ctid::KEY_OF_ROW;
 pub use crate::bind::current_of::CURRENT_OF;
 pub use crate::bind::exactly_once::{COMMIT_STATUS, EXACTLY_ONCE_FUNCTIONS};
 pub use crate::bind::exclusion_operator;
@@ -100,6 +101,7 @@ pub const SESSION_FUNCTIONS: &[&str] = &[
     COMMIT_STATUS,
     CURRENT_OF,
     IDENTITY_NEXTVAL,
+    KEY_OF_ROW,
     MAY_RESET_STATEMENTS,
     PIN_PLAN,
     PUBLISHER_CALL,

@@ -32,7 +32,9 @@ impl Strategy {
             return Strategy::Recheck;
         }
         let stores_tids = table.columns.iter().any(|column| column.ty.ty == TID);
-        if !stores_tids && route.nodes.iter().any(|node| demands_ctid(node, &route.scans)) {
+        let chosen: Vec<&Scan> = route.nodes.iter().flat_map(|node| chosen_by_ctid(node)).collect();
+        let is_chosen = |scan: &&Scan| chosen.iter().any(|own| std::ptr::eq(*own, *scan));
+        if !stores_tids && route.scans.iter().all(is_chosen) {
             return Strategy::Skip;
         }
         if route.nodes.iter().any(|node| may_choose_by_tid(node)) {
@@ -174,26 +176,25 @@ fn column_of(expr: &Expr) -> Option<usize> {
     }
 }
 
-/// The columns of the primary key, if the expression is a ctid.
+/// The columns of the primary key, or their record, if the expression is a ctid.
 fn ctid_key(expr: &Expr) -> Option<&[Expr]> {
+    if let Some(record) = tid::member_key(expr) {
+        return Some(std::slice::from_ref(record));
+    }
     let Expr::Call { function, args, .. } = expr else { return None };
     let (true, [Expr::Row(fields, _)]) = (tid::makes_ctid(function.name), &args[..]) else { return None };
     Some(fields.as_slice())
 }
 
-/// Whether a node passes a row of the target only if its ctid equals some value.
-fn demands_ctid(node: &Plan, target: &[&Scan]) -> bool {
-    let is_target = |found: Option<Vec<&Scan>>| found.is_some_and(|scans| are_same(&scans, target));
+/// The scans whose rows a node passes only if their ctid equals some value.
+fn chosen_by_ctid(node: &Plan) -> Vec<&Scan> {
     let tid_column = |expr: &Expr| column_of(expr).filter(|_| expr.ty() == TID);
-    let is_ctid = |expr: &Expr| tid_column(expr).is_some_and(|column| is_target(input_origin(node, column)));
-    let demands = |condition: Option<&Expr>| condition.into_iter().flat_map(equated).any(is_ctid);
-    match &node.kind {
-        PlanKind::Scan(scan) => demands(scan.filter.as_ref()),
-        PlanKind::Filter { condition, .. } => demands(Some(condition)),
+    let scans_of = |expr: &Expr| input_origin(node, tid_column(expr)?);
+    let condition = match &node.kind {
+        PlanKind::Scan(scan) => scan.filter.as_ref(),
+        PlanKind::Filter { condition, .. } => Some(condition),
         PlanKind::NestedLoopJoin { kind: JoinKind::Inner | JoinKind::Semi, on, .. }
-        | PlanKind::LookupJoin { kind: JoinKind::Inner | JoinKind::Semi, residual: on, .. } => {
-            demands(on.as_ref())
-        }
+        | PlanKind::LookupJoin { kind: JoinKind::Inner | JoinKind::Semi, residual: on, .. } => on.as_ref(),
         PlanKind::HashJoin {
             kind: JoinKind::Inner | JoinKind::Semi | JoinKind::RightSemi,
             right,
@@ -201,11 +202,12 @@ fn demands_ctid(node: &Plan, target: &[&Scan]) -> bool {
             right_keys,
             ..
         } => {
-            left_keys.iter().any(is_ctid)
-                || right_keys.iter().filter_map(tid_column).any(|column| is_target(origin(right, column)))
+            let on_right = right_keys.iter().filter_map(|key| origin(right, tid_column(key)?));
+            return left_keys.iter().filter_map(scans_of).chain(on_right).flatten().collect();
         }
-        _ => false,
-    }
+        _ => None,
+    };
+    condition.into_iter().flat_map(equated).filter_map(scans_of).flatten().collect()
 }
 
 /// Whether a node may pass a row because a tid has a certain value. Tests that it differs from others do not count.

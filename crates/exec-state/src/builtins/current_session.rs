@@ -56,7 +56,18 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function(sql_eval::builtin::xid8::WRITTEN_XMIN, |call| Ok(Datum::Oid(call.session.written_xmin()))),
     function(sql_eval::domains::SESSION_FUNCTION, domain_value),
     function(sql::CURRENT_OF, |call| call.session.current_of(call.text(0), call.oid(1), call.oid(2).0)),
+    function(sql::KEY_OF_ROW, key_of_row),
 ];
+
+/// The primary key in a whole row of a table, as a record.
+fn key_of_row(call: &Call<'_>) -> Result<Datum> {
+    let table = call.session.catalog.snapshot.table_by_id(call.oid(0));
+    let (Some(table), [_, Datum::Record(row)]) = (table, call.args) else { return Ok(Datum::Null) };
+    let field = |at: usize| Some((row.fields.get(at)?.clone(), *row.types.get(at)?));
+    let (fields, types): (Vec<Datum>, Vec<Type>) =
+        catalog::layout::primary_key_ordinals(table).into_iter().filter_map(field).unzip();
+    Ok(Datum::record(fields, types))
+}
 
 fn current_schema(call: &Call<'_>) -> Result<Datum> {
     Ok(schemas_in_path(call, false).into_iter().next().unwrap_or_default())

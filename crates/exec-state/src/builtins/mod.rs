@@ -55,6 +55,7 @@ const WITHOUT_EFFECT: &[&str] = &[
     "getpgusername",
     "pg_backend_pid",
     "session_user",
+    sql::KEY_OF_ROW,
     sql_eval::domains::SESSION_FUNCTION,
 ];
 

@@ -14,13 +14,62 @@ use crate::functions::registry::f;
 use crate::{EvalContext, Expr};
 
 /// The name of the function that makes the ctid of a row from a record of its primary key.
-pub const FROM_KEY: &str = "holdfast_key_to_tid";
+const FROM_KEY: &str = "holdfast_key_to_tid";
 /// The same for a key of one integer, in a session that shows a tid as `(page,item)`.
 pub const FROM_INTEGER: &str = "holdfast_integer_to_tid";
 
 /// Whether the function with this name makes the ctid of a row.
 pub fn makes_ctid(name: &str) -> bool {
     name == FROM_KEY || name == FROM_INTEGER
+}
+
+/// The ctid of the row whose key is this record. `shows_positions`: the session shows a tid as `(page,item)`.
+pub fn of_key(key: Expr, shows_positions: bool) -> Expr {
+    let ty = Type::Builtin(Builtin::Tid);
+    if let Expr::Row(fields, _) = &key {
+        let is_position = shows_positions && matches!(&fields[..], [only] if is_integer(only.ty()));
+        let name = if is_position { FROM_INTEGER } else { FROM_KEY };
+        if let Some(function) = crate::function::function(name, &[Type::Record]) {
+            return Expr::Call { function, args: vec![key], ty };
+        }
+    }
+    Expr::Call { function: &FROM_MEMBER_KEY, args: vec![key, Expr::bool(shows_positions)], ty }
+}
+
+/// The record of the key, if the expression is the ctid of a table with descendants. Their keys may differ.
+pub fn member_key(expr: &Expr) -> Option<&Expr> {
+    match expr {
+        Expr::Call { function, args, .. } if std::ptr::eq(*function, &FROM_MEMBER_KEY) => args.first(),
+        _ => None,
+    }
+}
+
+/// Such a ctid as that of one descendant, once its key is a list of columns. Other expressions stay.
+pub fn in_member(expr: Expr) -> Expr {
+    if let (Some(key), Expr::Call { args, .. }) = (member_key(&expr), &expr) {
+        return of_key(key.clone(), matches!(args.get(1), Some(Expr::Const(Datum::Bool(true), _))));
+    }
+    expr
+}
+
+static FROM_MEMBER_KEY: Function = Function {
+    ret: ReturnType::Exact(Type::Builtin(Builtin::Tid)),
+    strict: true,
+    eval: from_member_key,
+    ..of_optimizer("holdfast_member_key_to_tid")
+};
+
+fn from_member_key(args: &[Datum], context: &EvalContext<'_>) -> Result<Datum> {
+    match args {
+        [Datum::Record(key), Datum::Bool(true)] if matches!(&key.types[..], [only] if is_integer(*only)) => {
+            from_integer(args, context)
+        }
+        _ => from_key(args, context),
+    }
+}
+
+fn is_integer(ty: Type) -> bool {
+    matches!(ty, Type::Int2 | Type::Int4 | Type::Int8)
 }
 
 #[rustfmt::skip]
@@ -79,7 +128,7 @@ pub fn key_column(tid: Expr, types: &[Type]) -> Expr {
 
 static KEY_COLUMN: Function = Function { typed: Some(last_column), ..of_optimizer("holdfast_tid_to_key") };
 
-/// A function that only the optimiser calls. It counts as stable, so that it is never sent to another node.
+/// A function that no statement can name. It counts as stable, so that it is never sent to another node.
 const fn of_optimizer(name: &'static str) -> Function {
     Function {
         name,

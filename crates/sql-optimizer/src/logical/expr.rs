@@ -64,6 +64,7 @@ pub fn same_expr_with(a: &Expr, b: &Expr, same_column: SameColumn<'_>) -> bool {
 /// row except by its result. Even the error of `1 / $1` would tell that a hidden row has met the conditions before it.
 pub fn is_leakproof(expr: &Expr) -> bool {
     !expr.any(&|part| match strip(part) {
+        ctid if sql_eval::builtin::tid::member_key(ctid).is_some() => false,
         Expr::Call { function, args, .. } if sql_eval::builtin::tid::makes_ctid(function.name) => {
             !matches!(&args[..], [Expr::Row(key, _)] if key.iter().all(|own| datum::key::is_indexable(own.ty())))
         }

@@ -12,7 +12,7 @@ use super::cost::{SERIAL_ROWS, THREADS, penalty};
 use super::estimate::ROWS_UNKNOWN;
 use super::sargs::narrow;
 use super::special_indexes::SpecialIndexes;
-use super::tree_scan::scan_and_filter;
+use super::tree_scan::{identity_columns, scan_and_filter};
 use crate::logical::{ColId, Rel, split_and};
 use crate::plan::{ANSWER_TO_TABLES, JoinKind, index_signature};
 
@@ -361,6 +361,10 @@ impl Planner<'_> {
     }
 
     fn keyed_scan_cost(&self, table: &TableDescriptor, cols: &[ColId], keys: &[ColId]) -> Option<f64> {
+        // A ctid names one row in each table of a tree.
+        if identity_columns(table, cols).is_some_and(|[_, key]| keys.contains(&key)) {
+            return Some(self.costs.lookup + 1.0);
+        }
         let given = |key: &catalog::IndexKey| match key.what {
             IndexKeyKind::Column(id) => cols.get(table.column_ordinal(id)?).filter(|id| keys.contains(id)),
             IndexKeyKind::Expression(..) => None,

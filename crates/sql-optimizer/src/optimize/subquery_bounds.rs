@@ -92,5 +92,6 @@ fn may_be_key(planner: &Planner<'_>, expr: &Expr, own: &Columns) -> bool {
                 })
         })
     };
-    expr_cols(expr).into_iter().any(|id| own.contains(id) && is_indexed(id))
+    let is_ctid = sql_eval::builtin::tid::member_key(expr).is_some();
+    expr_cols(expr).into_iter().any(|id| own.contains(id) && (is_ctid || is_indexed(id)))
 }

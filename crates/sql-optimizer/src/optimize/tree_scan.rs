@@ -8,14 +8,16 @@ use std::sync::Arc;
 use base::map::HashMap;
 use catalog::{DescriptorId, IndexKeyKind, TREE_COLUMNS, TableDescriptor, layout};
 use datum::{Datum, Error, Result, Type};
+use sql_eval::builtin::tid;
 use sql_eval::{EvalContext, Expr};
 
+use super::equalities::sides;
 use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use super::partition_choice::{Chooser, Site};
 use super::pruning::Pruner;
 use super::{Planner, filtered};
-use crate::logical::{ColId, ColMeta, Rel, SpecialIndex, expr_cols, is_leakproof};
+use crate::logical::{ColId, ColMeta, Rel, SpecialIndex, expr_cols, is_leakproof, volatile};
 use crate::plan::{PartitionLookup, PlanKind, SortKey};
 
 /// The ids of the columns of the tables that each scan may read: by the scan's first column, and the table.
@@ -111,12 +113,18 @@ impl Lowering<'_, '_> {
             };
             let value =
                 |id: ColId| Some(member_value(tree, cols.iter().position(|col| *col == id)?, &table, own));
+            let in_member = |expr: &Expr| {
+                expr.transform(&mut |part| match part {
+                    Expr::Column(id, ty) => value(id).unwrap_or(Expr::Column(id, ty)),
+                    other => tid::in_member(other),
+                })
+            };
             let mut conds: Vec<Expr> =
-                conds.iter().map(|cond| cond.replace_columns(&value).fold(&EvalContext::none())).collect();
+                conds.iter().map(|cond| in_member(cond).fold(&EvalContext::none())).collect();
             conds.push(guard);
             let exprs: Vec<(ColId, Expr)> = out.iter().filter_map(|id| Some((*id, value(*id)?))).collect();
             let below: ColumnSet = exprs.iter().flat_map(|(_, value)| expr_cols(value)).collect();
-            let key = |key: &SortKey| SortKey { expr: key.expr.replace_columns(&value), ..key.clone() };
+            let key = |key: &SortKey| SortKey { expr: in_member(&key.expr), ..key.clone() };
             let order: Vec<SortKey> = request.order.iter().map(key).collect();
             let asked = if is_read_whole { Request::default() } else { Request { order: &order, ..request } };
             let scan = Rel::Scan { table: table.clone(), cols: own.clone(), skips_locked: *skips_locked };
@@ -139,8 +147,12 @@ impl Lowering<'_, '_> {
                 let catalog = self.planner.catalog;
                 let above =
                     |table: &Arc<TableDescriptor>| catalog.table_by_id(*table.inheritance.parents.first()?);
-                let below_tree =
-                    std::iter::successors(Some(table), above).take_while(|it| it.id != tree.id).last();
+                let below_tree = match lookup.table {
+                    Some(_) => {
+                        std::iter::successors(Some(table), above).take_while(|it| it.id != tree.id).last()
+                    }
+                    None => Some(table),
+                };
                 let first = found.len();
                 lookup.inputs.entry(below_tree.map_or(tree.id, |it| it.id)).or_insert(first..first).end =
                     first + 1;
@@ -171,21 +183,47 @@ impl Lowering<'_, '_> {
         self.finish_order(all, request)
     }
 
-    /// One without inputs, if the conditions fix the key of a partitioned table by an outer row.
+    /// One without inputs, if the conditions fix `tableoid`, or the key of a partitioned table by an outer row.
     fn partition_lookup(
         &mut self,
         tree: &TableDescriptor,
         cols: &[ColId],
         conds: &[Expr],
     ) -> Result<Option<PartitionLookup>> {
+        if let Some(oid) = fixed_table(tree, cols, conds) {
+            let key = self.exprs(std::slice::from_ref(oid), &HashMap::default())?;
+            return Ok(Some(PartitionLookup { table: None, key, inputs: HashMap::default() }));
+        }
         let Chooser { catalog, bind_stored, prunes } = self.planner.chooser();
         let key = Pruner::new(tree, (tree, cols), catalog, bind_stored).whole_key(conds);
         let Some(key) = key.filter(|key| prunes && key.iter().any(Expr::has_columns)) else {
             return Ok(None);
         };
         let key = self.exprs(&key, &HashMap::default())?;
-        Ok(Some(PartitionLookup { table: tree.id, key, inputs: HashMap::default() }))
+        Ok(Some(PartitionLookup { table: Some(tree.id), key, inputs: HashMap::default() }))
     }
+}
+
+/// The columns of the scan of a tree that identify a row: `tableoid`, and the record of the key.
+pub(super) fn identity_columns(table: &TableDescriptor, cols: &[ColId]) -> Option<[ColId; 2]> {
+    let at = cols.len().checked_sub(TREE_COLUMNS + usize::from(table.has_xmin()))?;
+    table.is_tree().then(|| [cols[at], cols[at + 1]])
+}
+
+/// The value that `tableoid` must have, if that is known before the scan begins, but not yet.
+fn fixed_table<'c>(tree: &TableDescriptor, cols: &[ColId], conds: &'c [Expr]) -> Option<&'c Expr> {
+    let [table, _] = identity_columns(tree, cols)?;
+    let is_known = |value: &Expr| {
+        value.ty() == Type::Oid
+            && !matches!(value, Expr::Const(..))
+            && !volatile(value)
+            && !value.calls_routine()
+            && !expr_cols(value).iter().any(|id| cols.contains(id))
+    };
+    let mut equations = conds.iter().flat_map(sides);
+    let found =
+        equations.find(|(own, value)| matches!(own, Expr::Column(id, _) if *id == table) && is_known(value));
+    found.map(|(_, value)| value)
 }
 
 /// Whether it is the scan of a tree, with or without a filter.

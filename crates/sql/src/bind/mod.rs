@@ -21,7 +21,7 @@ mod compatibility;
 mod composite;
 mod conditional_subqueries;
 mod copy;
-mod ctid;
+pub(crate) mod ctid;
 pub(crate) mod current_of;
 mod ddl;
 mod definition;

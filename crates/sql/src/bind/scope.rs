@@ -9,6 +9,7 @@ use smol_str::SmolStr;
 use sql_eval::Expr;
 
 use super::Binder;
+use super::ctid::RowKey;
 use crate::logical::{ApplyUse, ColId, Rel};
 use crate::parse::ast::{Name, Pos};
 use crate::plan::WindowCall;
@@ -66,13 +67,15 @@ impl ScopeItem {
 /// The name of a column in a query.
 pub(super) struct ColumnName<'n> {
     text: &'n str,
-    /// It is the name of a table's hidden key, but a user's column has it too.
+    /// It cannot mean a hidden column. Either a user's column has the name of a table's hidden key, or it may be a
+    /// record of [`catalog::TableDescriptor::tree`], which has columns that a parent does not show.
     is_taken: bool,
 }
 
 impl<'n> ColumnName<'n> {
     pub(super) fn among<'c>(text: &'n str, cols: impl IntoIterator<Item = &'c ScopeCol>) -> ColumnName<'n> {
-        let is_taken = text == catalog::ROWID && cols.into_iter().any(|col| col.name == text && !col.hidden);
+        let is_taken = text.starts_with('?')
+            || (text == catalog::ROWID && cols.into_iter().any(|col| col.name == text && !col.hidden));
         ColumnName { text, is_taken }
     }
 
@@ -319,7 +322,7 @@ pub(crate) enum Referent {
     /// The system column tableoid: the table, and what [`WholeRow::absent`] says.
     TableOid(DescriptorId, Vec<ColId>),
     /// The system column ctid: the columns that identify a row, if the table has such.
-    Ctid(Option<Vec<ColId>>),
+    Ctid(Option<RowKey>),
 }
 
 impl Binder<'_> {

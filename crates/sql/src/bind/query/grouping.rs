@@ -498,7 +498,9 @@ impl Binder<'_> {
     fn qualified_name(&self, id: ColId) -> String {
         for item in self.levels.iter().rev().flat_map(|l| &l.items) {
             if let (Some(name), Some(col)) = (&item.name, item.cols.iter().find(|c| c.id == id)) {
-                return format!("{name}.{}", col.name);
+                // Only ctid reads the record of a key that a table with descendants has.
+                let column = if col.hidden && col.name == "?key?" { "ctid" } else { col.name.as_str() };
+                return format!("{name}.{column}");
             }
         }
         self.cols[id as usize].name.clone()
