@@ -1,6 +1,8 @@
 //! The hash of a partition key. It has the value that PostgreSQL computes on a little-endian machine, because a dump
 //! loads each row directly into its partition. The function is Bob Jenkins's lookup3, with a seed.
 
+use crate::builtin::Builtin;
+use crate::extensions::ltree::Path;
 use crate::{Datum, Type};
 
 const SEED: u64 = 0x7a5b_2236_7996_dcfd;
@@ -26,7 +28,7 @@ pub fn supports(ty: Type) -> bool {
             | Timestamp
             | TimestampTz
             | Enum(_)
-    )
+    ) || ty == crate::extensions::ltree::TYPE
 }
 
 /// The hash of a key whose types are supported. NULLs do not count.
@@ -62,11 +64,12 @@ pub fn of_value(value: &Datum, seed: u64) -> Option<u64> {
         Datum::Text(text) => of_bytes(text.as_bytes()),
         Datum::Bytea(bytes) => of_bytes(bytes),
         Datum::Uuid(bytes) => of_bytes(bytes),
+        Datum::Packed(Builtin::Ltree, _) => Path::of(value).ok()?.partition_hash(seed),
         other => of_bytes(crate::collation::key::compared_bytes(other)?),
     })
 }
 
-fn lookup3(bytes: &[u8], seed: u64) -> u64 {
+pub(crate) fn lookup3(bytes: &[u8], seed: u64) -> u64 {
     let add = |state: &mut [u32; 3], words: [u32; 3]| {
         state.iter_mut().zip(words).for_each(|(own, word)| *own = own.wrapping_add(word));
     };

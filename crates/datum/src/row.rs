@@ -433,7 +433,7 @@ fn check_type(datum: &Datum, ty: Type) -> Result<()> {
 }
 
 /// Longer keys than this are refused: 54000, as PostgreSQL does with index rows.
-const KEY_BYTES_MAX: usize = 64 << 10;
+pub const KEY_BYTES_MAX: usize = 64 << 10;
 
 fn check_key_size(key: &[u8]) -> Result<()> {
     if key.len() > KEY_BYTES_MAX {

@@ -369,5 +369,5 @@ impl Ddl<'_> {
 /// Whether no type of any schema may be named like one of this extension. Stored expressions name both without a schema.
 /// Releases have allowed it for the earlier extensions.
 pub(super) fn reserves_type_names(extension: &str) -> bool {
-    extension == datum::extensions::VECTOR.name
+    extension == datum::extensions::VECTOR.name || extension == datum::extensions::LTREE.name
 }

@@ -4,6 +4,7 @@
 //! each row. So a term may be a hash, or the first bytes of a long value. Terms are stored: their bytes never change.
 
 mod networks;
+mod paths;
 mod ranges;
 
 use datum::extensions::citext;
@@ -27,6 +28,8 @@ const TEXT: u8 = b't';
 const RANGE: u8 = b'r';
 const NETWORK: u8 = b'n';
 const HASH: u8 = b'h';
+const PATH: u8 = b'P';
+const LABEL: u8 = b'l';
 
 /// How a value is divided into terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +54,8 @@ pub enum TermClass {
     Networks,
     /// A hash of the whole value (`USING hash`).
     Hash,
+    /// The path and the labels of an ltree, or of each in an array.
+    Paths,
 }
 
 /// A condition on the terms of a value.
@@ -85,11 +90,11 @@ pub enum TermOperator {
     HasAnyKey,
     /// `?&`
     HasAllKeys,
-    /// `@@`
+    /// `@@`, and `@` of ltree.
     Matches,
     /// `@?`
     HasPath,
-    /// LIKE and ILIKE.
+    /// LIKE and ILIKE, and `~` or `?` of ltree.
     Like,
     /// `~` and `~*`.
     Regex,
@@ -112,6 +117,7 @@ impl TermClass {
                 let comparison = function.comparison.filter(|found| *found != Comparison::Ne)?;
                 TermOperator::Compare(if is_left { comparison } else { comparison.commuted() })
             }
+            (TermClass::Paths, ..) => paths::operator(function, is_left)?,
             (TermClass::Hash, ..) => {
                 TermOperator::Compare(function.comparison.filter(|found| *found == Comparison::Eq)?)
             }
@@ -182,6 +188,7 @@ impl TermClass {
             TermClass::Keys => out = terms_of(JSON_KEY, hstore::key_terms(value)),
             TermClass::Ranges => out.push(ranges::term(value)?),
             TermClass::Networks => out.push(networks::term(value)?),
+            TermClass::Paths => out = paths::terms(value)?,
             TermClass::JsonbPath => out = path_terms(value)?,
             TermClass::Jsonb => {
                 out = path_terms(value)?;
@@ -219,6 +226,7 @@ impl TermClass {
             (TermClass::Hash, _) => TermQuery::term(hash_term(operand)?),
             (TermClass::Ranges, _) => ranges::query(operator, operand)?,
             (TermClass::Networks, _) => networks::query(operator, operand)?,
+            (TermClass::Paths, _) => paths::query(operator, operand)?,
             (TermClass::Array | TermClass::Trigrams, TermOperator::Compare(Comparison::Eq)) => {
                 TermQuery::And(each(self.terms(operand)?))
             }
@@ -260,15 +268,16 @@ impl From<Terms> for TermQuery {
         match terms {
             Terms::All => TermQuery::All,
             Terms::Term(text) => TermQuery::term(term(TEXT, text.as_bytes())),
-            Terms::Prefix(text) => {
-                let first = term(TEXT, text.as_bytes());
-                // UTF-8 has no byte 0xff.
-                TermQuery::Between(first.clone(), [first, vec![0xff]].concat())
-            }
+            Terms::Prefix(text) => beginning_with(term(TEXT, text.as_bytes())),
             Terms::And(parts) => TermQuery::And(parts.into_iter().map(TermQuery::from).collect()),
             Terms::Or(parts) => TermQuery::Or(parts.into_iter().map(TermQuery::from).collect()),
         }
     }
+}
+
+fn beginning_with(first: Vec<u8>) -> TermQuery {
+    // UTF-8 has no byte 0xff.
+    TermQuery::Between(first.clone(), [first, vec![0xff]].concat())
 }
 
 fn terms_of(kind: u8, texts: Vec<String>) -> Vec<Vec<u8>> {

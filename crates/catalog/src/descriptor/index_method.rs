@@ -90,6 +90,9 @@ pub const OPERATOR_CLASSES: &[OperatorClass] = &[
     class(("gist", "inet_ops", 10019), ("inet", 869), false, None, Some(TermClass::Networks)),
     class(("gist", "gist_trgm_ops", 10202), ("text", 25), false, Some("pg_trgm"), Some(TermClass::Trigrams)),
     class(("gist", "gist_hstore_ops", 10203), ("hstore", 14_598), true, Some("hstore"), Some(TermClass::Keys)),
+    class(("gist", "gist_ltree_ops", 15_470), ("ltree", 15_494), true, Some("ltree"), Some(TermClass::Paths)),
+    class(("gist", "gist__ltree_ops", 15_471), ("ltree[]", 15_495), true, Some("ltree"), Some(TermClass::Paths)),
+    class(("hash", "hash_ltree_ops", 15_472), ("ltree", 15_494), true, Some("ltree"), Some(TermClass::Hash)),
     class(("spgist", "text_ops", 10086), ("text", 25), true, None, None),
     class(("spgist", "range_ops", 10079), ("anyrange", 3831), true, None, Some(TermClass::Ranges)),
     class(("spgist", "inet_ops", 10020), ("inet", 869), true, None, Some(TermClass::Networks)),
@@ -146,7 +149,10 @@ impl OperatorClass {
     /// Whether it can index values of a type.
     pub fn accepts(&self, ty: Type) -> bool {
         if let Type::Array(element) = ty {
-            return self.input == "anyarray" && datum::key::is_indexable(*element);
+            return match self.input {
+                "anyarray" => datum::key::is_indexable(*element),
+                _ => self.input_oid == ty.oid(),
+            };
         }
         let name = ty.to_string();
         match self.input {

@@ -99,6 +99,9 @@ builtins! {
     PgSnapshot => snapshot::PG_SNAPSHOT,
     TxidSnapshot => snapshot::TXID_SNAPSHOT,
     CString => cstring::CSTRING,
+    Ltree => crate::extensions::ltree::LTREE,
+    Lquery => crate::extensions::ltree::lquery::LQUERY,
+    Ltxtquery => crate::extensions::ltree::ltxtquery::LTXTQUERY,
 }
 
 /// An input function: from text to the bytes of a value.

@@ -6,6 +6,7 @@
 
 pub mod citext;
 pub mod hstore;
+pub mod ltree;
 pub mod vector;
 
 use base::version::Version;
@@ -57,9 +58,16 @@ pub const VECTOR: Extension = Extension {
     ..trusted(10, "vector", "0.8.1", "vector data type and ivfflat and hnsw access methods")
 };
 
+/// ltree. Its members need two blocks.
+pub const LTREE: Extension = Extension {
+    oids: 2 * BLOCK,
+    since: Version::RELEASE_0_5,
+    ..trusted(13, "ltree", "1.3", "data type for hierarchical tree-like structures")
+};
+
 /// The types of all extensions.
-const TYPES: [Builtin; 5] =
-    [Builtin::Citext, Builtin::Hstore, Builtin::Vector, Builtin::Halfvec, Builtin::Sparsevec];
+const TYPES: [Builtin; 8] =
+    [Builtin::Citext, Builtin::Hstore, Builtin::Vector, Builtin::Halfvec, Builtin::Sparsevec, Builtin::Ltree, Builtin::Lquery, Builtin::Ltxtquery];
 
 /// All extensions, in the order of their blocks.
 #[rustfmt::skip]
@@ -76,6 +84,7 @@ pub static EXTENSIONS: &[Extension] = &[
     Extension { is_trusted: false, ..trusted(9, "pg_stat_statements", "1.10", "track planning and execution statistics of all SQL statements executed") },
     VECTOR,
     Extension { since: Version::RELEASE_0_4, ..trusted(12, "fuzzystrmatch", "1.2", "determine similarities and distance between strings") },
+    LTREE,
 ];
 
 /// What a [`Extension::qualifier`] begins with. No schema can have such a name.

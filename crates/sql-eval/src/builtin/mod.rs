@@ -41,6 +41,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::search::registry::PART,
     &crate::extensions::fuzzy::PART,
     &crate::extensions::registry::PART,
+    &crate::extensions::ltree::registry::PART,
 ];
 
 /// A table of functions, in any order.

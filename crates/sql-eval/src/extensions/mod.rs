@@ -4,6 +4,7 @@ pub(crate) mod citext;
 mod crypto;
 pub(crate) mod fuzzy;
 pub(crate) mod hstore;
+pub mod ltree;
 mod metaphone;
 mod password;
 mod pgp;

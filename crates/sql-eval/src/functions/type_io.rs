@@ -16,7 +16,7 @@ use crate::function::Function;
 /// What this file adds to the registry.
 pub(crate) static PART: Part = Part { functions: FUNCTIONS, operators: &[], sets: &[], aggregates: &[] };
 
-const PLAIN: &[ArgType] = &[Exact(cstring::TYPE)];
+pub(crate) const PLAIN: &[ArgType] = &[Exact(cstring::TYPE)];
 /// The text, an OID that has no effect, and the modifier.
 const MODIFIED: &[ArgType] = &[Exact(cstring::TYPE), Exact(Type::Oid), INT];
 
@@ -27,21 +27,21 @@ macro_rules! input {
     };
 }
 
-const fn output(name: &'static str, oid: u32, args: &'static [ArgType], volatility: Volatility) -> Function {
+pub(crate) const fn output(name: &'static str, oid: u32, args: &'static [ArgType], volatility: Volatility) -> Function {
     let plain = f(name, oid, args, Exact(cstring::TYPE), volatility, |args, ctx| {
         write_text(args, &[Type::Unknown], ctx)
     });
     Function { typed: Some(write_text), ..plain }
 }
 
-const fn send(name: &'static str, oid: u32, args: &'static [ArgType], volatility: Volatility) -> Function {
+pub(crate) const fn send(name: &'static str, oid: u32, args: &'static [ArgType], volatility: Volatility) -> Function {
     let plain = f(name, oid, args, Exact(Type::Bytea), volatility, |args, ctx| {
         write_binary(args, &[Type::Unknown], ctx)
     });
     Function { typed: Some(write_binary), ..plain }
 }
 
-fn read(args: &[Datum], ty: Type, ctx: &EvalContext<'_>) -> Result<Datum> {
+pub(crate) fn read(args: &[Datum], ty: Type, ctx: &EvalContext<'_>) -> Result<Datum> {
     let [text, ..] = args else { return Err(arity("an input function")) };
     let typmod = args.get(2).map_or(Ok(-1), get::i4)?;
     let value = read_value(check_text(get::packed(text)?)?, ty.into(), ctx.settings(), ctx.session)?;
