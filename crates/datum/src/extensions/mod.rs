@@ -66,8 +66,16 @@ pub const LTREE: Extension = Extension {
 };
 
 /// The types of all extensions.
-const TYPES: [Builtin; 8] =
-    [Builtin::Citext, Builtin::Hstore, Builtin::Vector, Builtin::Halfvec, Builtin::Sparsevec, Builtin::Ltree, Builtin::Lquery, Builtin::Ltxtquery];
+const TYPES: [Builtin; 8] = [
+    Builtin::Citext,
+    Builtin::Hstore,
+    Builtin::Vector,
+    Builtin::Halfvec,
+    Builtin::Sparsevec,
+    Builtin::Ltree,
+    Builtin::Lquery,
+    Builtin::Ltxtquery,
+];
 
 /// All extensions, in the order of their blocks.
 #[rustfmt::skip]

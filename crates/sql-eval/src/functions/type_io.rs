@@ -27,14 +27,24 @@ macro_rules! input {
     };
 }
 
-pub(crate) const fn output(name: &'static str, oid: u32, args: &'static [ArgType], volatility: Volatility) -> Function {
+pub(crate) const fn output(
+    name: &'static str,
+    oid: u32,
+    args: &'static [ArgType],
+    volatility: Volatility,
+) -> Function {
     let plain = f(name, oid, args, Exact(cstring::TYPE), volatility, |args, ctx| {
         write_text(args, &[Type::Unknown], ctx)
     });
     Function { typed: Some(write_text), ..plain }
 }
 
-pub(crate) const fn send(name: &'static str, oid: u32, args: &'static [ArgType], volatility: Volatility) -> Function {
+pub(crate) const fn send(
+    name: &'static str,
+    oid: u32,
+    args: &'static [ArgType],
+    volatility: Volatility,
+) -> Function {
     let plain = f(name, oid, args, Exact(Type::Bytea), volatility, |args, ctx| {
         write_binary(args, &[Type::Unknown], ctx)
     });

@@ -64,7 +64,8 @@ fn of_one(operator: TermOperator, operand: &Datum) -> Result<TermQuery> {
         TermOperator::Contains => {
             let path = Path::of(operand)?;
             // All longer ancestors have the term of the path itself.
-            let is_short = |ancestor: &Path<'_>| ancestor.stored().len() < path.stored().len().min(TERM_BYTES_MAX);
+            let is_short =
+                |ancestor: &Path<'_>| ancestor.stored().len() < path.stored().len().min(TERM_BYTES_MAX);
             let ancestors = path.ancestors().take_while(is_short).chain([path]);
             TermQuery::Or(ancestors.map(path_term).map(TermQuery::term).collect())
         }

@@ -150,6 +150,7 @@ impl Planner<'_> {
                 (Some(Comparison::Ne), _) => 0.9,
                 (Some(_), _) => RANGE,
                 _ if function.operator.is_some_and(|operator| operator.starts_with("!~")) => 1.0 - OTHER,
+                _ if let Some(kept) = super::paths::selectivity(cond, equal) => kept,
                 // A longer known prefix keeps fewer rows.
                 _ if let Some((_, prefix)) = super::prefix::of(cond) => {
                     OTHER.powi(prefix.chars().count().min(4) as i32 + 1)

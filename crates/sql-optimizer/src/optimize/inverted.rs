@@ -1,6 +1,7 @@
 //! The access path through an inverted index. The scan keeps all conditions as its filter.
 
 use catalog::{IndexDescriptor, IndexId};
+use sql_eval::inverted::TermClass;
 
 use super::Planner;
 use super::access::{Path, ScanRequest};
@@ -23,14 +24,14 @@ pub(super) struct InvertedSearch {
     pub(super) used: Vec<usize>,
     /// One of them reads an outer row.
     pub(super) is_correlated: bool,
-    /// The conditions are equalities, of which statistics know.
-    is_hash: bool,
+    /// The conditions have estimates of their own: they are equalities, or operators of ltree.
+    is_estimated: bool,
 }
 
 impl InvertedSearch {
     pub(super) fn path(&self, planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Path {
         let mut found = guessed_rows(planner, wanted, self.is_correlated);
-        if self.is_hash {
+        if self.is_estimated {
             let part = planner.selectivity_of_all(self.used.iter().map(|at| &wanted.conds[*at]));
             found = found.min(planner.table_rows(wanted.table) * part).max(1.0);
         }
@@ -83,7 +84,7 @@ fn search(
         index: index.id,
         used: Vec::new(),
         is_correlated: false,
-        is_hash: stores_hashes(index),
+        is_estimated: stores_hashes(index) || keys.iter().all(|(_, class)| *class == TermClass::Paths),
     };
     for (at, cond) in wanted.conds.iter().enumerate() {
         if let Some(search) = TermSearch::of(cond, &keys, &|id| wanted.cols.contains(&id)) {

@@ -52,6 +52,7 @@ mod or_conditions;
 mod outer_joins;
 mod padding;
 mod partition_choice;
+mod paths;
 mod postpone;
 mod prefix;
 mod pruning;

@@ -5,6 +5,7 @@
 //! policy or a `security_barrier` view.
 
 use datum::Datum;
+use datum::builtin::Builtin;
 use sql_eval::function::Function;
 use sql_eval::{EvalContext, Expr};
 
@@ -105,10 +106,14 @@ fn is_quick_function(function: &Function) -> bool {
     function.comparison.is_some()
         || function.operator.is_some_and(|operator| OPERATORS.contains(&operator))
         || NAMES.contains(&function.name)
+        || datum::extensions::LTREE.has(function.oid)
 }
 
 /// A regular expression with a back reference can take exponential time.
 fn is_quick_value(value: &Datum) -> bool {
+    if let Datum::Packed(Builtin::Lquery | Builtin::Ltxtquery, bytes) = value {
+        return bytes.len() <= TEXT_BYTES_MAX;
+    }
     value.as_str().is_none_or(|text| {
         let refers_back = text.as_bytes().windows(2).any(|pair| pair[0] == b'\\' && pair[1].is_ascii_digit());
         text.len() <= TEXT_BYTES_MAX && !refers_back

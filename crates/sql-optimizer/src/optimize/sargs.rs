@@ -7,7 +7,7 @@ use sql_eval::key_bound::{self, Fit};
 use sql_parser::stack::with_stack;
 
 use super::access::ScanRequest;
-use super::{prefix, row_ids};
+use super::{paths, prefix, row_ids};
 use crate::logical::{is_leakproof, strip};
 use crate::plan::KeyBound;
 use crate::term_search::as_network;
@@ -128,6 +128,7 @@ fn tests(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<(usize, Vec<Test>, boo
             let column = wanted.position(as_network(address)).filter(|_| outside(network))?;
             Some((column, addresses_in(network, wanted.ty(column).ty)?, false))
         }
+        _ if let Some(found) = paths::tests(wanted, cond) => Some(found),
         // `(a < b) = true` and `IS TRUE`
         Expr::Call { function, args, .. }
             if function.comparison == Some(Comparison::Eq)

@@ -178,8 +178,11 @@ fn parse_words(scanner: &mut Scanner<'_>, out: &mut String) -> Result<()> {
         word::write(label, scanner.run(|c| MODIFIERS.contains(&c)), out);
         bytes += 8 + label.len().next_multiple_of(8);
         if bytes > LEVEL_BYTES_MAX {
-            let detail = format!("Total size of level exceeds the maximum allowed ({LEVEL_BYTES_MAX} bytes).");
-            return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "lquery level is too large").detail(detail));
+            let detail =
+                format!("Total size of level exceeds the maximum allowed ({LEVEL_BYTES_MAX} bytes).");
+            return Err(
+                Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "lquery level is too large").detail(detail)
+            );
         }
         if !scanner.eat('|') {
             return Ok(());

@@ -118,11 +118,16 @@ fn write(bytes: &[u8], out: &mut Vec<u8>) -> Result<()> {
     while let Some(piece) = pending.pop() {
         match piece {
             Piece::Text(text) => out.extend_from_slice(text.as_bytes()),
-            Piece::Node(at, true) => pending.extend([Piece::Text(" )"), Piece::Node(at, false), Piece::Text("( ")]),
+            Piece::Node(at, true) => {
+                pending.extend([Piece::Text(" )"), Piece::Node(at, false), Piece::Text("( ")])
+            }
             Piece::Node(at, false) => match nodes[at] {
                 Node::Word(shown, _) => out.extend_from_slice(shown.as_bytes()),
                 Node::Not(inner) => {
-                    pending.extend([Piece::Node(inner, !matches!(nodes[inner], Node::Word(..))), Piece::Text("!")]);
+                    pending.extend([
+                        Piece::Node(inner, !matches!(nodes[inner], Node::Word(..))),
+                        Piece::Text("!"),
+                    ]);
                 }
                 Node::And(left, right) => pending.extend([operand(right), Piece::Text(" & "), operand(left)]),
                 Node::Or(left, right) => pending.extend([operand(right), Piece::Text(" | "), operand(left)]),
@@ -140,7 +145,8 @@ fn parse(text: &str) -> Result<Vec<u8>> {
     let (mut scanner, mut out) = (Scanner::new("ltxtquery", text), String::new());
     let (mut pending, mut words_bytes) = (Vec::<char>::new(), 0);
     loop {
-        pending.extend(scanner.run(|c| is_space(c) || matches!(c, '!' | '(')).chars().filter(|c| !is_space(*c)));
+        pending
+            .extend(scanner.run(|c| is_space(c) || matches!(c, '!' | '(')).chars().filter(|c| !is_space(*c)));
         if words_bytes > WORDS_BYTES_MAX {
             return Err(invalid("value is too big"));
         }

@@ -28,7 +28,8 @@ impl<'a> Word<'a> {
 
     /// Whether it matches a label.
     pub fn matches(self, label: &str) -> bool {
-        let fits = |word: &str, label: &str| if self.is_prefix { label.starts_with(word) } else { label == word };
+        let fits =
+            |word: &str, label: &str| if self.is_prefix { label.starts_with(word) } else { label == word };
         let compare = |word: &str, label: &str| {
             if !self.by_parts {
                 return fits(word, label);

@@ -20,10 +20,17 @@ use crate::functions::declare::f;
 use crate::functions::scalars;
 
 // Only the optimiser calls these. They count as stable, so that they are never sent to another node.
-static START: Function = f("holdfast_ltree_start", 0, &[ArgType::Any], ArgType::Exact(TYPE), Stable, start_of);
+static START: Function =
+    f("holdfast_ltree_start", 0, &[ArgType::Any], ArgType::Exact(TYPE), Stable, start_of);
 static END: Function = f("holdfast_ltree_end", 0, &[ArgType::Any], ArgType::Exact(TYPE), Stable, end_of);
-static ANCESTORS: Function =
-    f("holdfast_ltree_ancestors", 0, &[ArgType::Any], ArgType::Exact(Type::Array(&TYPE)), Stable, ancestors_of);
+static ANCESTORS: Function = f(
+    "holdfast_ltree_ancestors",
+    0,
+    &[ArgType::Any],
+    ArgType::Exact(Type::Array(&TYPE)),
+    Stable,
+    ancestors_of,
+);
 
 scalars! {
     start_of(operand: any) => path(prefix(operand)?);
@@ -70,7 +77,9 @@ fn prefix(operand: &Datum) -> Result<String> {
             _ => Path::of(element)?.stored().to_owned(),
         };
         shared = Some(match shared {
-            Some(shared) => shared.chars().zip(own.chars()).take_while(|(a, b)| a == b).map(|(a, _)| a).collect(),
+            Some(shared) => {
+                shared.chars().zip(own.chars()).take_while(|(a, b)| a == b).map(|(a, _)| a).collect()
+            }
             None => own,
         });
     }

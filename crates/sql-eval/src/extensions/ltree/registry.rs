@@ -13,7 +13,8 @@ use crate::functions::type_io::{PLAIN, output, read, send};
 use crate::functions::{compare, internal};
 
 /// What ltree adds to the registry.
-pub(crate) static PART: Part = Part { functions: FUNCTIONS, operators: OPERATORS, sets: &[], aggregates: &[] };
+pub(crate) static PART: Part =
+    Part { functions: FUNCTIONS, operators: OPERATORS, sets: &[], aggregates: &[] };
 
 const BIGINT: ArgType = Exact(Type::Int8);
 const LTREE: ArgType = Exact(Type::Builtin(Builtin::Ltree));
