@@ -140,7 +140,7 @@ class Generator:
         if rng.random() < (0.7 if is_snapshot and self.has_migration else 0.15):
             before, after = rng.choice(sql.CURSORS + (2 * [sql.SAME_SNAPSHOT] if is_snapshot else []))
             if self.schema.is_partitioned:
-                # docs/sql/compatibility.md: it is refused there.
+                # It does not follow a row to another partition.
                 after = [statement for statement in after if "CURRENT OF" not in statement]
             body = [*before, *(beside_cursor(statement) for statement in body), *after]
         elif is_snapshot and rng.random() < 0.5:

@@ -27,8 +27,11 @@ pub(super) enum Strategy {
 
 impl Strategy {
     pub fn of(route: &Route<'_>, table: &TableDescriptor) -> Strategy {
-        let mut exprs = route.plan.subtree().into_iter().flat_map(expressions);
-        if !exprs.any(|expr| expr.any(&|part| ctid_key(part).is_some())) {
+        let has = |test: &dyn Fn(&Expr) -> bool| {
+            route.plan.subtree().into_iter().flat_map(expressions).any(|expr| expr.any(test))
+        };
+        // WHERE CURRENT OF means the newest version, although it finds the row of a partition by its ctid.
+        if !has(&|part| ctid_key(part).is_some()) || has(&is_cursor_key) {
             return Strategy::Recheck;
         }
         let stores_tids = table.columns.iter().any(|column| column.ty.ty == TID);
@@ -174,6 +177,10 @@ fn column_of(expr: &Expr) -> Option<usize> {
         Expr::Row(fields, _) => column_of(fields.first()?),
         _ => column_of(ctid_key(expr)?.first()?),
     }
+}
+
+fn is_cursor_key(expr: &Expr) -> bool {
+    matches!(expr, Expr::Call { function, .. } if function.name == sql::CURSOR_KEY_CALL)
 }
 
 /// The columns of the primary key, or their record, if the expression is a ctid.

@@ -2,12 +2,14 @@
 //!
 //! The query of a cursor also returns the primary keys of its tables, in columns without a name. The session removes
 //! these columns, and remembers their values for the current row. CURRENT OF compares the target's key with them.
+//! The key of a table with descendants is its `tableoid`, and the record from which its `ctid` is made.
 
 use catalog::system_tables::pg_catalog::PG_CURSORS;
-use catalog::{DescriptorId, RelationKind, layout};
+use catalog::{DescriptorId, RelationKind, TableDescriptor, layout};
 use datum::volatility::Volatility;
 use datum::{Datum, Error, Result, Type};
 use sql_eval::Expr;
+use sql_eval::builtin::tid;
 use sql_eval::function::{self, ArgType, Comparison, Function, ReturnType};
 
 use super::Binder;
@@ -20,8 +22,11 @@ use crate::stack::with_stack;
 /// the cursor, the table, and the id of the column.
 pub const CURRENT_OF: &str = "current of";
 
+/// The name of that call in a plan.
+pub const CURSOR_KEY_CALL: &str = "current_of";
+
 static CURSOR_KEY: Function = Function {
-    name: "current_of",
+    name: CURSOR_KEY_CALL,
     oid: 0,
     args: &[ArgType::Exact(Type::Text), ArgType::Exact(Type::Oid), ArgType::Exact(Type::Oid)],
     variadic: false,
@@ -70,9 +75,6 @@ impl Binder<'_> {
                 "WHERE CURRENT OF on a view is not implemented",
             ));
         }
-        if table.is_tree() {
-            return Err(Error::unsupported("WHERE CURRENT OF on a table with partitions or children"));
-        }
         // The session passes its cursors to statements that depend on this table.
         self.depends.push((DescriptorId(PG_CURSORS.oid), 0));
         // In a routine, a variable holds the name of the cursor.
@@ -82,16 +84,31 @@ impl Binder<'_> {
         let name = name.unwrap_or_else(|| Expr::Const(Datum::text(&cursor.text), Type::Text));
         let oid = |id: u32| Expr::Const(Datum::Oid(id), Type::Oid);
         let mut conditions = Vec::new();
-        for at in layout::primary_key_ordinals(table) {
+        let key = if table.is_tree() { layout::declared_key_ordinals(table) } else { layout::primary_key_ordinals(table) };
+        for at in key {
             let (column, name) = (&table.columns[at], name.clone());
             let ty = column.ty.ty;
             let key =
                 Expr::Call { function: &CURSOR_KEY, args: vec![name, oid(table.id.0), oid(column.id)], ty };
-            let function =
-                function::comparison(Comparison::Eq, ty).ok_or_else(|| Error::internal("a key without ="))?;
-            conditions.push(Expr::Call { function, args: vec![self.column(old[at]), key], ty: Type::Bool });
+            let comparable = |side: Expr| if ty == Type::Record { tid::of_key(side, false) } else { side };
+            let args = vec![comparable(self.column(old[at])), comparable(key)];
+            let function = function::comparison(Comparison::Eq, args[0].ty())
+                .ok_or_else(|| Error::internal("a key without ="))?;
+            conditions.push(Expr::Call { function, args, ty: Type::Bool });
         }
         Ok(conditions)
+    }
+
+    /// Whether the column at this position belongs to the key by which a cursor finds a row.
+    pub(super) fn is_cursor_key(&self, table: &TableDescriptor, at: usize) -> bool {
+        if !table.is_tree() {
+            return layout::primary_key_ordinals(table).contains(&at);
+        }
+        let members = catalog::with_descendants(table.id, |id| self.catalog.table_by_id(id));
+        members.iter().any(|member| {
+            let own = member.column_named(&table.columns[at].name);
+            own.is_some_and(|own| layout::primary_key_ordinals(member).contains(&own))
+        })
     }
 }
 

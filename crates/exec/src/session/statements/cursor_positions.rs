@@ -69,6 +69,11 @@ impl Session {
         let table = columns.first().and_then(|(table, _)| catalog.snapshot.table_by_id(*table));
         let Some(table) = table.filter(|table| !table.indexes.is_empty()) else { return Ok(()) };
         let ordinals: Vec<usize> = columns.iter().filter_map(|(_, id)| table.column_ordinal(*id)).collect();
+        if ordinals.is_empty()
+            && let [Datum::Oid(member), key, ..] = &mut *values
+        {
+            return self.renew_member_key(DescriptorId(*member), key, step, catalog);
+        }
         if ordinals != catalog::layout::primary_key_ordinals(table) || values.iter().any(Datum::is_null) {
             return Ok(());
         }
@@ -78,6 +83,17 @@ impl Session {
         for (at, value) in ordinals.iter().zip(values) {
             *value = row.as_ref().map_or(Datum::Null, |row| row[*at].clone());
         }
+        Ok(())
+    }
+
+    /// The same for the record of a key in a partition or child.
+    fn renew_member_key(&self, member: DescriptorId, key: &mut Datum, step: u64, catalog: &SessionCatalog) -> Result<()> {
+        let (Some(table), Datum::Record(record)) = (catalog.snapshot.table_by_id(member), &*key) else { return Ok(()) };
+        let ordinals = catalog::layout::primary_key_ordinals(table);
+        let columns: Vec<_> = ordinals.iter().map(|at| (member, table.columns[*at].id)).collect();
+        let (mut fields, types) = (record.fields.clone(), record.types.clone());
+        self.renew_key(&columns, &mut fields, step, catalog)?;
+        *key = Datum::record(fields, types);
         Ok(())
     }
 }

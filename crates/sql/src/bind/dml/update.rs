@@ -29,9 +29,7 @@ impl Binder<'_> {
         let mut once = Vec::new();
         let mut set = self.assignments(&target, &update.set, &old, &mut once)?;
         if update.filter.as_ref().is_some_and(|filter| matches!(filter.kind, ExprKind::CurrentOf(_)))
-            && catalog::layout::primary_key_ordinals(&table)
-                .iter()
-                .any(|key| set.iter().any(|(at, _)| at == key))
+            && set.iter().any(|(at, _)| self.is_cursor_key(&table, *at))
         {
             return Err(Error::unsupported("changing a primary key with WHERE CURRENT OF")
                 .hint("A cursor finds its row by the primary key. Name the key in WHERE instead."));
