@@ -462,7 +462,15 @@ impl Ddl<'_> {
         let mut pending = change.table.inheritance.children.clone();
         while let Some(id) = pending.pop() {
             let table = self.table(id)?;
-            let (columns, checks) = self.orphans(&table);
+            let (mut columns, checks) = self.orphans(&table);
+            // Such a column becomes the child's own even if another parent still has it.
+            if change.skips
+                && let AlterAction::DropColumn { name, .. } = change.action
+                && change.table.column_named(name).is_some()
+                && table.inheritance.parents.contains(&change.table.id)
+            {
+                columns.extend(table.column_named(name).map(|at| table.columns[at].id));
+            }
             if columns.is_empty() && checks.is_empty() {
                 continue;
             }

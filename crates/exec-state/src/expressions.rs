@@ -11,6 +11,16 @@ pub fn over_table(text: &str, table: &TableDescriptor, catalog: &SessionCatalog)
     sql::bind_table_expr(text, table, catalog)
 }
 
+/// Binds the CHECK constraints of a table. As in PostgreSQL, a row is tested in the order of their names.
+pub fn checks_of(table: &TableDescriptor, catalog: &SessionCatalog) -> Result<Vec<(String, Expr)>> {
+    let mut checks = Vec::new();
+    for check in table.enforced_checks() {
+        checks.push((check.name.clone(), over_table(&check.expr, table, catalog)?));
+    }
+    checks.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+    Ok(checks)
+}
+
 /// Binds a default: an expression without columns, cast to the column's type.
 pub fn default_value(text: &str, ty: ColumnType, catalog: &SessionCatalog) -> Result<Expr> {
     sql::bind_default(text, ty, catalog)

@@ -853,10 +853,7 @@ async fn set_columns(
     let writer = RowWriter::new(table, cx)?;
     let catalog = cx.session().catalog.clone();
     let generated = sql::bind_generated(table, &catalog)?;
-    let mut checks = Vec::new();
-    for check in table.enforced_checks() {
-        checks.push((check.name.clone(), exec_state::expressions::over_table(&check.expr, table, &catalog)?));
-    }
+    let checks = exec_state::expressions::checks_of(table, &catalog)?;
     let mut changed = Vec::with_capacity(rows.len());
     for row in rows {
         let mut new = row.clone();

@@ -295,10 +295,7 @@ pub(super) async fn act_on(
     let read_at = ReadAt::now(cx);
     let (mut checks, mut assignments) = (Vec::new(), Vec::new());
     if let Some((columns, values)) = set {
-        for check in table.enforced_checks() {
-            let bound = exec_state::expressions::over_table(&check.expr, table, &cx.session().catalog)?;
-            checks.push((check.name.clone(), bound));
-        }
+        checks = exec_state::expressions::checks_of(table, &cx.session().catalog)?;
         assignments.extend(
             columns.iter().zip(values).filter_map(|(id, value)| Some((table.column_ordinal(*id)?, value))),
         );

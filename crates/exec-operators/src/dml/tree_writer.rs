@@ -14,7 +14,7 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use exec_state::conflict::serialization_failure;
 use exec_state::error::corrupt;
-use exec_state::expressions::over_table;
+use exec_state::expressions::checks_of;
 use exec_state::state::deferred::RemovedKey;
 use exec_state::table_locks::Mode;
 use parking_lot::Mutex;
@@ -108,10 +108,7 @@ impl TreeWriter {
             let above = sources[*at].and_then(|source| self.tree.columns.get(source));
             above.is_none_or(|own| own.generated != table.columns[*at].generated)
         });
-        let checks = table
-            .enforced_checks()
-            .map(|check| Ok((check.name.clone(), over_table(&check.expr, table, catalog)?)));
-        let (writer, checks) = (RowWriter::new(table, cx)?, checks.collect::<Result<_>>()?);
+        let (writer, checks) = (RowWriter::new(table, cx)?, checks_of(table, catalog)?);
         let member =
             Arc::new(Member { writer, sources, checks, generated, may_upsert: AtomicBool::new(false) });
         self.members.lock().insert(id, member.clone());

@@ -283,7 +283,7 @@ impl Binder<'_> {
         bound.map_err(without_position)
     }
 
-    /// CHECK conditions of a table over a row with these column ids.
+    /// CHECK conditions of a table over a row with these column ids, in the order of their names.
     pub(crate) fn checks(&mut self, table: &TableDescriptor, ids: &[u32]) -> Result<Vec<(String, Expr)>> {
         let mut out = Vec::with_capacity(table.checks.len());
         for check in table.enforced_checks() {
@@ -294,6 +294,7 @@ impl Binder<'_> {
                 bound.remap_columns(&|i| ids.get(i as usize).copied().unwrap_or(i)),
             ));
         }
+        out.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         Ok(out)
     }
 

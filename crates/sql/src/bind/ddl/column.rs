@@ -100,6 +100,14 @@ impl Binder<'_> {
                     spec.not_null = true;
                 }
                 ColumnConstraintKind::Stored(e) | ColumnConstraintKind::Virtual(e) => {
+                    if !matches!(spec.generated, GeneratedSpec::No) {
+                        let what = match spec.generated {
+                            GeneratedSpec::Stored(_) => "multiple generation clauses",
+                            GeneratedSpec::Serial => "both default and generation expression",
+                            _ => "both identity and generation expression",
+                        };
+                        return conflict(format!("{what} specified for column \"{name}\" of table \"{table}\""));
+                    }
                     spec.is_virtual = matches!(constraint.kind, ColumnConstraintKind::Virtual(_));
                     let value = self.generated_text(table, known, &name, ty, e)?;
                     spec.generated = GeneratedSpec::Stored(value);

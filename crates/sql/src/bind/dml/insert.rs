@@ -342,7 +342,12 @@ impl Binder<'_> {
                 let column = &table.columns[targets[i]];
                 if matches!(e.kind, ExprKind::Default) {
                     // If all rows have DEFAULT here, `complete_row` adds the default, so that it is evaluated once.
-                    bound.push(if defaulted[i] || matches!(column.generated, Generated::Stored { .. }) {
+                    let is_replaced = match column.generated {
+                        Generated::Stored { .. } => true,
+                        Generated::Identity { .. } => insert.overriding == Some(false),
+                        Generated::No => false,
+                    };
+                    bound.push(if defaulted[i] || is_replaced {
                         crate::bind::call::null_of(column.ty.ty)
                     } else {
                         self.default_in(table, column)?
