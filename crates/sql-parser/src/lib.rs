@@ -340,6 +340,12 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
             ObjectKind::Database => "DROP DATABASE",
             ObjectKind::Role => "DROP ROLE",
         }),
+        S::DropAbsent(drop) => StatementKind::Ddl(match drop.kind {
+            ast::AbsentKind::Rule(_) => "DROP RULE",
+            ast::AbsentKind::ForeignTable => "DROP FOREIGN TABLE",
+            ast::AbsentKind::Server => "DROP SERVER",
+            ast::AbsentKind::Wrapper => "DROP FOREIGN DATA WRAPPER",
+        }),
         S::CreateIndex(_) => StatementKind::Ddl("CREATE INDEX"),
         S::CreateSequence { .. } => StatementKind::Ddl("CREATE SEQUENCE"),
         S::AlterSequence { .. } => StatementKind::Ddl("ALTER SEQUENCE"),

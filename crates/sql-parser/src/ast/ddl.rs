@@ -4,6 +4,32 @@ use smol_str::SmolStr;
 
 use super::{Expr, Name, Pos, QName, Query, TypeName};
 
+/// DROP of a kind of object that cannot be created. Migrations use it with IF EXISTS.
+#[derive(Clone, Debug)]
+pub struct DropAbsent {
+    /// The kind.
+    pub kind: AbsentKind,
+    /// The first object. For a rule, its table.
+    pub name: QName,
+    /// The other objects.
+    pub others: Vec<QName>,
+    /// IF EXISTS
+    pub if_exists: bool,
+}
+
+/// The kinds of [`DropAbsent`].
+#[derive(Clone, Debug)]
+pub enum AbsentKind {
+    /// The rule with this name.
+    Rule(Name),
+    /// FOREIGN TABLE
+    ForeignTable,
+    /// SERVER
+    Server,
+    /// FOREIGN DATA WRAPPER
+    Wrapper,
+}
+
 /// CREATE TABLE.
 #[derive(Clone, Debug)]
 pub struct CreateTable {

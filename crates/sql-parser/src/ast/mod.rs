@@ -117,6 +117,7 @@ pub enum Statement {
         force: bool,
         concurrently: bool,
     },
+    DropAbsent(Box<DropAbsent>),
     CreateIndex(Box<CreateIndex>),
     CreateMaterializedView(Box<CreateTableAs>),
     Refresh {

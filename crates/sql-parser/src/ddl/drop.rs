@@ -50,14 +50,8 @@ impl Parser<'_> {
                 return self.drop_policy();
             }
             K::OWNED => return self.owned(false),
-            K::RULE
-            | K::OPERATOR
-            | K::STATISTICS
-            | K::TABLESPACE
-            | K::FOREIGN
-            | K::SERVER
-            | K::LANGUAGE
-            | K::TEXT => {
+            K::RULE | K::FOREIGN | K::SERVER => return self.drop_absent(),
+            K::OPERATOR | K::STATISTICS | K::TABLESPACE | K::LANGUAGE | K::TEXT => {
                 return self.refuse("this kind of DROP");
             }
             _ => {
@@ -79,5 +73,32 @@ impl Parser<'_> {
             _ => cascade = self.cascade(),
         }
         Ok(Statement::Drop { kind, names, if_exists, cascade, force, concurrently })
+    }
+
+    fn drop_absent(&mut self) -> Result<Statement> {
+        let kind = if self.eat(K::SERVER) {
+            Some(AbsentKind::Server)
+        } else if self.eat_all(&[K::FOREIGN, K::TABLE]) {
+            Some(AbsentKind::ForeignTable)
+        } else if self.eat_all(&[K::FOREIGN, K::DATA, K::WRAPPER]) {
+            Some(AbsentKind::Wrapper)
+        } else {
+            self.expect(K::RULE)?;
+            None
+        };
+        let if_exists = self.if_exists();
+        let kind = match kind {
+            Some(kind) => kind,
+            None => {
+                let rule = self.col_id()?;
+                self.expect(K::ON)?;
+                AbsentKind::Rule(rule)
+            }
+        };
+        let name = self.qname()?;
+        let has_others = !matches!(kind, AbsentKind::Rule(_)) && self.eat_punct(b',');
+        let others = if has_others { self.qname_list()? } else { Vec::new() };
+        self.cascade();
+        Ok(Statement::DropAbsent(Box::new(DropAbsent { kind, name, others, if_exists })))
     }
 }

@@ -84,7 +84,11 @@ impl Binder<'_> {
         let name = name.unwrap_or_else(|| Expr::Const(Datum::text(&cursor.text), Type::Text));
         let oid = |id: u32| Expr::Const(Datum::Oid(id), Type::Oid);
         let mut conditions = Vec::new();
-        let key = if table.is_tree() { layout::declared_key_ordinals(table) } else { layout::primary_key_ordinals(table) };
+        let key = if table.is_tree() {
+            layout::declared_key_ordinals(table)
+        } else {
+            layout::primary_key_ordinals(table)
+        };
         for at in key {
             let (column, name) = (&table.columns[at], name.clone());
             let ty = column.ty.ty;

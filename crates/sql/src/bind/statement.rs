@@ -93,6 +93,7 @@ impl Binder<'_> {
             Ast::Drop { kind, names, if_exists, cascade, force, concurrently } => {
                 self.drop_objects(*kind, names, *if_exists, *cascade, *force, *concurrently)
             }
+            Ast::DropAbsent(drop) => self.drop_absent(drop),
             Ast::CreateIndex(create) => self.create_index(create),
             Ast::CreateSequence { name, if_not_exists, temporary, options } => {
                 self.create_sequence(name, *if_not_exists, *temporary, options)

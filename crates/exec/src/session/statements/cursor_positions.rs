@@ -87,8 +87,16 @@ impl Session {
     }
 
     /// The same for the record of a key in a partition or child.
-    fn renew_member_key(&self, member: DescriptorId, key: &mut Datum, step: u64, catalog: &SessionCatalog) -> Result<()> {
-        let (Some(table), Datum::Record(record)) = (catalog.snapshot.table_by_id(member), &*key) else { return Ok(()) };
+    fn renew_member_key(
+        &self,
+        member: DescriptorId,
+        key: &mut Datum,
+        step: u64,
+        catalog: &SessionCatalog,
+    ) -> Result<()> {
+        let (Some(table), Datum::Record(record)) = (catalog.snapshot.table_by_id(member), &*key) else {
+            return Ok(());
+        };
         let ordinals = catalog::layout::primary_key_ordinals(table);
         let columns: Vec<_> = ordinals.iter().map(|at| (member, table.columns[*at].id)).collect();
         let (mut fields, types) = (record.fields.clone(), record.types.clone());

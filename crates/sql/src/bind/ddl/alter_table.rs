@@ -73,7 +73,7 @@ impl Binder<'_> {
             return Err(without_position(missing_relation(name)));
         };
         self.depend(&table);
-        if kind == ObjectKind::Index {
+        if kind == ObjectKind::Index && !matches!(actions, [Alter::RenameTo(_)]) {
             return Err(Error::new(
                 sqlstate::WRONG_OBJECT_TYPE,
                 format!("\"{}\" is not an index", full(name)),
@@ -206,7 +206,7 @@ fn pass(action: &Alter) -> u8 {
 }
 
 /// The result of ALTER … IF EXISTS if the relation does not exist: a notice.
-fn skipped(name: &[Name]) -> Statement {
+pub(super) fn skipped(name: &[Name]) -> Statement {
     Statement::Drop(Box::new(Drop {
         objects: Vec::new(),
         if_exists: true,

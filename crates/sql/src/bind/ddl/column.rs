@@ -106,7 +106,9 @@ impl Binder<'_> {
                             GeneratedSpec::Serial => "both default and generation expression",
                             _ => "both identity and generation expression",
                         };
-                        return conflict(format!("{what} specified for column \"{name}\" of table \"{table}\""));
+                        return conflict(format!(
+                            "{what} specified for column \"{name}\" of table \"{table}\""
+                        ));
                     }
                     spec.is_virtual = matches!(constraint.kind, ColumnConstraintKind::Virtual(_));
                     let value = self.generated_text(table, known, &name, ty, e)?;

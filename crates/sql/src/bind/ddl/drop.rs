@@ -8,7 +8,7 @@ use super::names::full;
 use crate::bind::Binder;
 use crate::bind::collation::missing_collation;
 use crate::bind::errors::{missing_schema, system_catalog};
-use crate::parse::ast::{self, Name, ObjectKind};
+use crate::parse::ast::{self, AbsentKind, Name, ObjectKind};
 use crate::statement::{Drop, DropObject, Statement};
 
 impl Binder<'_> {
@@ -53,6 +53,57 @@ impl Binder<'_> {
             }
         }
         Ok(Statement::Drop(Box::new(out)))
+    }
+
+    /// Nothing is ever dropped, so the result is an error or notices.
+    pub(crate) fn drop_absent(&mut self, drop: &ast::DropAbsent) -> Result<Statement> {
+        let mut skipped = Vec::new();
+        for name in std::iter::once(&drop.name).chain(&drop.others) {
+            let missing = self.missing_object(&drop.kind, name)?;
+            if !drop.if_exists {
+                return Err(missing);
+            }
+            skipped.push(format!("{}, skipping", missing.fields().message));
+        }
+        let out = Drop { objects: Vec::new(), if_exists: true, skipped, cascade: false, concurrently: false };
+        Ok(Statement::Drop(Box::new(out)))
+    }
+
+    /// The error that says what is missing. Fails if the name belongs to something else.
+    fn missing_object(&self, kind: &AbsentKind, name: &[Name]) -> Result<Error> {
+        if let Some(schema) = self.missing_schema(name) {
+            return Ok(missing_schema(&schema));
+        }
+        let text = full(name);
+        let what = match kind {
+            AbsentKind::Server => format!("server \"{text}\""),
+            AbsentKind::Wrapper => format!("foreign-data wrapper \"{text}\""),
+            AbsentKind::ForeignTable => {
+                if self.find_table(name)?.is_some()
+                    || self.find_sequence(name)?.is_some()
+                    || self.find_index(name)?.is_some()
+                {
+                    return Err(Error::new(
+                        sqlstate::WRONG_OBJECT_TYPE,
+                        format!("\"{text}\" is not a foreign table"),
+                    ));
+                }
+                format!("foreign table \"{text}\"")
+            }
+            AbsentKind::Rule(rule) => {
+                let Some(table) = self.find_table(name)? else {
+                    return Ok(Error::new(
+                        sqlstate::UNDEFINED_TABLE,
+                        format!("relation \"{text}\" does not exist"),
+                    ));
+                };
+                if rule.text == "_RETURN" && table.query().is_some() {
+                    return Err(Error::unsupported("dropping the rule of a view").hint("Drop the view."));
+                }
+                format!("rule \"{}\" for relation \"{}\"", rule.text, table.name)
+            }
+        };
+        Ok(Error::new(sqlstate::UNDEFINED_OBJECT, format!("{what} does not exist")))
     }
 
     fn missing_schema(&self, name: &[Name]) -> Option<String> {

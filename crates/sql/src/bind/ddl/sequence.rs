@@ -30,7 +30,7 @@ impl Binder<'_> {
     ) -> Result<Statement> {
         let sequence = match self.sequence(name) {
             Err(e) if if_exists && e.code() == sqlstate::UNDEFINED_TABLE => {
-                return Ok(Statement::Nothing("ALTER SEQUENCE"));
+                return Ok(super::alter_table::skipped(name));
             }
             other => other?,
         };

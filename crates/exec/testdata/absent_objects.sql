@@ -1,0 +1,15 @@
+-- Migrations remove what may never have existed.
+CREATE TABLE note (id int);
+DROP RULE IF EXISTS keep ON note;
+DROP RULE IF EXISTS keep ON gone CASCADE;
+DROP RULE IF EXISTS keep ON nowhere.note;
+DROP RULE keep ON note;
+DROP FOREIGN TABLE IF EXISTS remote, other;
+DROP FOREIGN TABLE remote;
+DO $$ BEGIN DROP FOREIGN TABLE IF EXISTS note; EXCEPTION WHEN wrong_object_type THEN RAISE NOTICE '%', SQLERRM; END $$;
+DROP SERVER IF EXISTS upstream CASCADE;
+DROP FOREIGN DATA WRAPPER IF EXISTS files;
+DROP SERVER upstream;
+ALTER SEQUENCE IF EXISTS counter RESTART;
+ALTER INDEX note RENAME TO memo;
+SELECT count(*) FROM memo;
