@@ -121,6 +121,10 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
                 w.id(*table);
                 w.uint(u64::from(*column));
             });
+            // Nodes before cluster version 8 refuse further bytes.
+            if d.is_ordered {
+                w.flag(true);
+            }
         }
         Descriptor::Routine(d) => {
             w.byte(16);
@@ -562,6 +566,14 @@ mod tests {
         let descriptor = decode(bytes).expect("decodes");
         let Descriptor::Sequence(sequence) = &descriptor else { panic!("{descriptor:?}") };
         assert_eq!((sequence.id.0, sequence.counter.0), (100, 101));
+        assert_eq!(encode(&descriptor).expect("encodes"), bytes);
+    }
+
+    #[test]
+    fn the_format_of_an_ordered_sequence_does_not_change() {
+        let bytes = b"\x01\x04\x64\x06\x07\x01s\x01o\x17\x02\x02\x02\x02\x02\0\0\x01";
+        let descriptor = decode(bytes).expect("decodes");
+        assert!(matches!(&descriptor, Descriptor::Sequence(sequence) if sequence.is_ordered));
         assert_eq!(encode(&descriptor).expect("encodes"), bytes);
     }
 

@@ -278,6 +278,11 @@ pub fn sequence(id: DescriptorId) -> Key {
     Key::from(key)
 }
 
+/// Which node serves the ordered sequences. It lies before their states, and no sequence has its id.
+pub fn sequence_server() -> Key {
+    sequence(DescriptorId(0))
+}
+
 /// The greatest value that a sequence has given as fresh (MR11). It outlasts restarts of the sequence.
 pub fn fresh_values(sequence: DescriptorId) -> Key {
     let mut key = apart(b'f');

@@ -25,6 +25,10 @@ impl RowMapper {
     /// Fills `rows`, which is empty. After an error its length is the position of the input that has failed.
     pub async fn map(&self, inputs: &[&[Datum]], rows: &mut Vec<Vec<Datum>>, cx: &mut Cx<'_>) -> Result<()> {
         let (session, node) = (cx.session().clone(), cx.node);
+        let taking = session.take_values_ahead(self.values.iter().flatten(), inputs.len());
+        if let Some(taking) = taking {
+            taking.await?;
+        }
         eval_rows(cx, |eval| {
             while let Some(input) = inputs.get(rows.len()) {
                 let mut row = Vec::with_capacity(self.values.len());

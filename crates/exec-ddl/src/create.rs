@@ -656,8 +656,9 @@ impl Ddl<'_> {
             cache: 1,
             owned_by: None,
             counter: id,
+            is_ordered: false,
         };
-        let sequence = super::sequence::apply_sequence_options(fresh, options, true)?;
+        let sequence = super::sequence::apply_sequence_options(self.node, fresh, options, true)?;
         if let Some(Some(first)) = options.restart {
             super::sequence::require_within_bounds(&sequence, first)?;
             self.begin_sequence_at(id, first).await?;

@@ -16,6 +16,7 @@ fn bad(message: impl Into<String>) -> Error {
 
 /// Applies options to a sequence. For a new sequence, missing options get their defaults.
 pub(super) fn apply_sequence_options(
+    node: &exec_state::Node,
     mut sequence: SequenceDescriptor,
     options: &SequenceOptions,
     new: bool,
@@ -96,6 +97,14 @@ pub(super) fn apply_sequence_options(
         }
         sequence.cache = cache;
     }
+    if options.order == Some(true) {
+        node.require_version(base::version::Version::RELEASE_0_5, "ORDER")?;
+    }
+    sequence.is_ordered = options.order.unwrap_or(sequence.is_ordered);
+    if sequence.is_ordered && sequence.cache > 1 {
+        return Err(bad(format!("CACHE ({}) must be 1 for a sequence with ORDER", sequence.cache))
+            .hint("NO ORDER allows a larger CACHE."));
+    }
     if let Some(owned_by) = options.owned_by {
         sequence.owned_by = owned_by;
     }
@@ -131,7 +140,7 @@ impl Ddl<'_> {
         sequence: &Arc<SequenceDescriptor>,
         options: &SequenceOptions,
     ) -> Result<()> {
-        let next = apply_sequence_options((**sequence).clone(), options, false)?;
+        let next = apply_sequence_options(self.node, (**sequence).clone(), options, false)?;
         if let Some(at) = options.restart {
             let last = at.unwrap_or(next.start);
             require_within_bounds(&next, last)?;

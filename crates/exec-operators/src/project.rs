@@ -77,6 +77,12 @@ impl Operator for Project<'_> {
                 },
             };
             let upto = input.len().min(from.saturating_add(usize::try_from(wanted).unwrap_or(usize::MAX)));
+            if self.volatile
+                && upto - from > 1
+                && let Some(taking) = cx.state.session.take_values_ahead(self.exprs.iter(), upto - from)
+            {
+                taking.await?;
+            }
             let mut out = Batch::with_capacity(self.exprs.len(), upto - from);
             let projected = match calls_ahead::may_pay(self.exprs, cx) {
                 true => Box::pin(self.project_calls(&input, from..upto, &mut out, cx)).await,

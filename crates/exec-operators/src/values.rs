@@ -26,6 +26,14 @@ impl Operator for Values<'_> {
             let mut out = Batch::with_capacity(self.width, (self.rows.len() - self.at).min(BATCH_ROWS.get()));
             let mut memory = cx.state.memory.reservation();
             let mut bytes = 0;
+            if self.rows.len() - self.at > 1 {
+                let rows_max = cx.state.calls.batch_rows().min(cx.batch_rows(self.pace));
+                let exprs = self.rows[self.at..].iter().take(rows_max).flatten();
+                let taking = cx.state.session.take_values_ahead(exprs, 1);
+                if let Some(taking) = taking {
+                    taking.await?;
+                }
+            }
             while let Some(row) = self.rows.get(self.at) {
                 if out.len() >= cx.state.calls.batch_rows().min(cx.batch_rows(self.pace))
                     || bytes >= BATCH_BYTES.get()

@@ -315,7 +315,7 @@ impl Node {
             past_scan: tokio::sync::Mutex::default(),
             ids: crate::running_ids::RunningIds::new(&catalog),
             catalog,
-            sequences: Sequences::new(&parts.coordinator, &parts.env),
+            sequences: Sequences::new(&parts.coordinator, &parts.env, registry),
             coordinator: parts.coordinator,
             ranges: parts.ranges,
             env: parts.env,
@@ -406,8 +406,9 @@ impl Node {
     /// timestamp at which this node relied on the lease; `None` if that is unknown.
     pub fn give_back<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Option<Timestamp>> {
         Box::pin(async move {
-            let version = &self.catalog.version;
-            if version.key() == key { version.give_back().await } else { None }
+            let leased = [&self.catalog.version, self.sequences.appointment()];
+            let found = leased.iter().position(|leased| leased.key() == key)?;
+            leased[found].give_back().await
         })
     }
 

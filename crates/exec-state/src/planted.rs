@@ -113,4 +113,12 @@ base::planted_bugs! {
     StorageForgetsCommits,
     /// Against PC3: the plan of a text with `'now'` serves the next statement with that text.
     PlanKeepsMoment,
+    /// Against SQ1: the sequence server gives out values beyond the stored bound.
+    ServeBeyondBound,
+    /// Against SQ2: a sequence server goes on serving from memory after it was replaced.
+    ServeWithoutLease,
+    /// Against SQ4: setval changes the record while the sequence server holds values.
+    SetvalPassesServer,
+    /// Against SQ5: ordered calls get their values from blocks of their gateway.
+    GatewayKeepsSpare,
 }

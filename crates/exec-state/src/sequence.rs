@@ -4,36 +4,40 @@
 //! `nextval` is evaluated without waiting: [`Sequences::draw`] returns a reserved value, or `None`. Then the caller
 //! reserves the next block ([`Sequences::fetch`]). If other regions are far, that would take long. A node then
 //! reserves larger blocks, each before the last one is used up.
+//!
+//! Calls that must be in order on all nodes use no blocks. They ask the one node that is the sequence server (modules
+//! `client` and `server`). While that holds values of a sequence, all other work on the sequence goes through it too.
+
+mod client;
+mod messages;
+mod record;
+mod server;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Env;
 use base::map::HashMap;
-use bytes::Bytes;
+use base::metrics::Registry;
 use catalog::{DescriptorId, SequenceDescriptor, Snapshot, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use parking_lot::Mutex;
 use proto::BoxFuture;
-use txn::{Coordinator, TxnOptions};
+use txn::{Coordinator, LeasedKey, Transaction, TxnOptions};
 
-use crate::error::{corrupt, from_txn};
+use self::client::Client;
+pub use self::messages::{NoReply, Reply, Request, SequencePeers};
+use self::record::Record;
+pub use self::record::{Block, Definition, SequenceState, decode, encode};
+use crate::error::from_txn;
 use crate::node::Node;
+use crate::planted::{self, Bug};
 use crate::regions::FreshValues;
 
 /// The number of values that a node takes at once, unless the sequence has a larger CACHE. Values that are left when
 /// the node stops are lost, as after a crash of PostgreSQL.
 const BLOCK: i64 = 32;
-
-/// The state of a sequence.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SequenceState {
-    /// last_value
-    pub last: i64,
-    /// is_called: the next value is the one after `last`, not `last` itself.
-    pub called: bool,
-}
 
 /// If a block is used up within this time, the next one is twice as large.
 const BLOCK_LASTS: Duration = Duration::from_secs(1);
@@ -59,20 +63,6 @@ struct Stock {
     refill_at: u64,
 }
 
-#[derive(Clone, Copy)]
-struct Block {
-    next: i64,
-    left: u64,
-    increment: i64,
-}
-
-impl Block {
-    fn last(&self) -> i64 {
-        let more = self.left.saturating_sub(1) as i64;
-        self.next.wrapping_add(more.wrapping_mul(self.increment))
-    }
-}
-
 type LastBlock = Arc<tokio::sync::Mutex<Option<(i64, Duration)>>>;
 
 /// The sequences, with the values that this node has reserved. An id here is [`SequenceDescriptor::counter`].
@@ -85,18 +75,57 @@ pub struct Sequences {
     last_blocks: Mutex<HashMap<DescriptorId, (DescriptorId, LastBlock)>>,
     /// Which of the values need no check in other regions.
     pub fresh: FreshValues,
+    client: Arc<Client>,
 }
 
 impl Sequences {
     /// Sequences without reserved values.
-    pub(crate) fn new(coordinator: &Arc<Coordinator>, env: &Env) -> Arc<Sequences> {
+    pub(crate) fn new(coordinator: &Arc<Coordinator>, env: &Env, metrics: &Registry) -> Arc<Sequences> {
         Arc::new(Sequences {
             coordinator: coordinator.clone(),
             env: env.clone(),
             blocks: Mutex::default(),
             last_blocks: Mutex::default(),
             fresh: FreshValues::default(),
+            client: Client::new(coordinator, metrics),
         })
+    }
+
+    /// Sets how requests reach the sequence server. Call it once.
+    pub fn set_peers(&self, peers: Arc<dyn SequencePeers>) {
+        // A second call is ignored, because it would reach the same nodes.
+        let _ = self.client.peers.set(peers);
+    }
+
+    pub(crate) fn has_peers(&self) -> bool {
+        self.client.peers.get().is_some()
+    }
+
+    /// The key that names the sequence server.
+    pub(crate) fn appointment(&self) -> &Arc<LeasedKey> {
+        &self.client.server.appointment
+    }
+
+    /// Answers a request of another node, which takes this one for the server of that term.
+    pub fn answer(&self, term: u64, request: Request) -> BoxFuture<'_, Reply> {
+        Box::pin(self.client.server.answer(term, request))
+    }
+
+    /// Before the node stops: if it is the sequence server, it returns the values that it holds.
+    ///
+    /// # Errors
+    /// If they cannot be stored. Then they leave a gap.
+    pub fn resign(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(self.client.server.resign())
+    }
+
+    /// The next values in the order of all calls: at least one, and at most `count`. `None` if the sequence is used up.
+    pub(crate) async fn take_in_order(
+        &self,
+        sequence: &SequenceDescriptor,
+        count: u64,
+    ) -> Result<Option<Block>> {
+        self.client.take(Definition::of(sequence), count).await
     }
 
     /// The next value, if one is cached.
@@ -136,6 +165,7 @@ impl Sequences {
     /// Frees the blocks of the sequences that no longer exist.
     pub(crate) fn forget_dropped(&self, catalog: &Snapshot) {
         let now = self.env.clock().monotonic();
+        self.client.server.forget_dropped(catalog, now);
         self.last_blocks.lock().retain(|id, (sequence, last_block)| {
             // A task that is fetching a block has a second reference.
             let last = Arc::get_mut(last_block).and_then(|last| *last.get_mut());
@@ -169,11 +199,10 @@ impl Sequences {
         let size = match *last {
             Some((size, at)) if is_ahead => size_ahead(size, now.saturating_sub(at)),
             None if is_ahead => BLOCK_AHEAD.0,
-            Some((size, at)) if now.saturating_sub(at) < BLOCK_LASTS => (size * 2).min(BLOCK_MAX),
-            _ => BLOCK,
+            last => next_size(last, now),
         };
         *last = Some((size, now));
-        let block = self.reserve(sequence, sequence.cache.max(size)).await?;
+        let block = self.reserve(sequence, sequence.cache.max(size) as u64).await?;
         let refill_at = if is_ahead { block.left / 2 } else { 0 };
         let mut blocks = self.blocks.lock();
         match blocks.get_mut(&id) {
@@ -195,70 +224,73 @@ impl Sequences {
     }
 
     /// Takes up to so many values from the stored state.
-    async fn reserve(&self, sequence: &SequenceDescriptor, want: i64) -> Result<Block> {
+    async fn reserve(&self, sequence: &SequenceDescriptor, want: u64) -> Result<Block> {
         let wants_fresh = self.fresh.is_wanted(sequence.id);
+        let (id, counter, definition) = (sequence.id, sequence.counter, Definition::of(sequence));
         let taken = self
             .coordinator
             .run(TxnOptions::default(), |txn| {
                 let sequence = sequence.clone();
                 Box::pin(async move {
-                    let key = keys::sequence(sequence.counter);
-                    let stored = txn.get(std::slice::from_ref(&key), None).await?;
-                    let state = match stored.first().and_then(Option::as_ref) {
-                        Some(bytes) => decode(bytes).map_err(txn::Error::User)?,
-                        None => initial(&sequence),
-                    };
-                    let (first, count) = take(&sequence, state, want).map_err(txn::Error::User)?;
-                    let last = first + (count - 1) * sequence.increment;
-                    txn.put(key, encode(SequenceState { last, called: true }))?;
+                    let Some(state) = plain_state(txn, definition).await? else { return Ok(None) };
+                    let block =
+                        definition.take(state, want).ok_or_else(|| txn::Error::User(exhausted(&sequence)))?;
+                    txn.put(keys::sequence(counter), encode(block.end()))?;
                     let fresh = if wants_fresh {
-                        FreshValues::reserve(txn, sequence.id, first..=last).await?
+                        FreshValues::reserve(txn, id, block.next..=block.last()).await?
                     } else {
                         None
                     };
-                    Ok((first, count, fresh))
+                    Ok(Some((block, fresh)))
                 })
             })
             .await;
-        let (first, count, fresh) = taken.map_err(|error| from_txn(&error))?;
+        let Some((block, fresh)) = taken.map_err(|error| from_txn(&error))? else {
+            let block = Box::pin(self.client.values(Request::Reserve(definition, want))).await?;
+            return block.ok_or_else(|| exhausted(sequence));
+        };
         if let Some(fresh) = fresh {
-            self.fresh.add(sequence.id, fresh);
+            self.fresh.add(id, fresh);
         }
-        Ok(Block { next: first, left: count as u64, increment: sequence.increment })
+        Ok(block)
     }
 
     /// Changes a sequence's state immediately, outside of the user's transaction.
     pub async fn set(&self, id: DescriptorId, state: SequenceState) -> Result<()> {
         // A block that is being fetched ahead must not take the first values of the new state.
         self.forget(id).await;
-        let done = self
+        let is_stored = self
             .coordinator
             .run(TxnOptions::default(), |txn| {
                 Box::pin(async move {
-                    // The read orders this change against other nodes that take a block.
-                    txn.get(&[keys::sequence(id)], None).await?;
-                    txn.put(keys::sequence(id), encode(state))
+                    // The read also orders this change against other nodes that take a block.
+                    let record = read_record(txn, id).await?;
+                    if record.is_some_and(|it| it.is_served) && !planted::on(Bug::SetvalPassesServer) {
+                        return Ok(false);
+                    }
+                    txn.put(keys::sequence(id), encode(state))?;
+                    Ok(true)
                 })
             })
             .await;
+        let done = match is_stored.map_err(|error| from_txn(&error)) {
+            Ok(false) => Box::pin(self.client.state(Request::Set(id.0, state))).await.map(drop),
+            other => other.map(drop),
+        };
         self.forget(id).await;
-        done.map_err(|error| from_txn(&error))
+        done
     }
 
     /// Before a change of a sequence's options: drops the cached values, and returns them to the sequence unless another
-    /// block was taken after them. Other sessions may take values meanwhile.
+    /// block was taken after them. Other sessions may take values meanwhile. The sequence server returns its values when it
+    /// gets a request with the new options.
     pub async fn give_back(&self, sequence: &SequenceDescriptor) -> Result<()> {
         let block = self.forget(sequence.counter).await;
+        let (counter, definition) = (sequence.counter, Definition::of(sequence));
         let done = self.coordinator.run(TxnOptions::default(), |txn| {
-            let sequence = sequence.clone();
             Box::pin(async move {
-                let key = keys::sequence(sequence.counter);
-                let stored = txn.get(std::slice::from_ref(&key), None).await?;
-                let state = match stored.first().and_then(Option::as_ref) {
-                    Some(bytes) => seen(&sequence, decode(bytes).map_err(txn::Error::User)?, block),
-                    None => initial(&sequence),
-                };
-                txn.put(key, encode(state))
+                let Some(stored) = plain_state(txn, definition).await? else { return Ok(()) };
+                txn.put(keys::sequence(counter), encode(seen(definition, stored, block)))
             })
         });
         done.await.map_err(|error| from_txn(&error))
@@ -267,21 +299,38 @@ impl Sequences {
     /// The state of a sequence as sessions have seen it, without the cached values. A session that continues from this
     /// state (after a restored dump, for example) gets no value that another node may have returned.
     pub async fn state(&self, sequence: &SequenceDescriptor) -> Result<SequenceState> {
-        let id = sequence.counter;
-        let stored = self
+        let (counter, definition) = (sequence.counter, Definition::of(sequence));
+        let record = self
             .coordinator
             .run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
-                Box::pin(async move { txn.get(&[keys::sequence(id)], None).await })
+                Box::pin(read_record(txn, counter))
             })
             .await
             .map_err(|error| from_txn(&error))?;
-        let stored = match stored.first().and_then(Option::as_ref) {
-            Some(bytes) => decode(bytes)?,
-            None => return Ok(initial(sequence)),
-        };
-        let block = self.blocks.lock().get(&id).map(|stock| stock.block);
-        Ok(seen(sequence, stored, block))
+        let Some(Record { state: stored, is_served }) = record else { return Ok(definition.initial()) };
+        if is_served {
+            return match Box::pin(self.client.state(Request::Look(definition))).await {
+                // No node can replace a lost server, and a dump must still work.
+                Err(error) if error.code() == sqlstate::DISK_FULL => Ok(stored),
+                exact => exact,
+            };
+        }
+        let block = self.blocks.lock().get(&sequence.counter).map(|stock| stock.block);
+        Ok(seen(definition, stored, block))
     }
+}
+
+async fn read_record(txn: &mut Transaction, counter: DescriptorId) -> txn::Result<Option<Record>> {
+    let stored = txn.get(&[keys::sequence(counter)], None).await?.pop().flatten();
+    Record::found(stored)
+}
+
+/// The stored state; `None` if only the sequence server knows it (SQ4).
+async fn plain_state(txn: &mut Transaction, definition: Definition) -> txn::Result<Option<SequenceState>> {
+    Ok(match read_record(txn, DescriptorId(definition.counter)).await? {
+        Some(record) => (!record.is_served).then_some(record.state),
+        None => Some(definition.initial()),
+    })
 }
 
 impl Node {
@@ -302,6 +351,14 @@ impl Node {
     }
 }
 
+/// The size of the next block, if the last one had this size and was fetched at this time.
+fn next_size(last: Option<(i64, Duration)>, now: Duration) -> i64 {
+    match last {
+        Some((size, at)) if now.saturating_sub(at) < BLOCK_LASTS => (size * 2).min(BLOCK_MAX),
+        _ => BLOCK,
+    }
+}
+
 /// The size of a block that is fetched ahead, if the last one had `size` values and was fetched so long ago.
 fn size_ahead(size: i64, ago: Duration) -> i64 {
     let growth = (BLOCK_AHEAD_LASTS.as_secs_f64() / ago.as_secs_f64()).min(4.0);
@@ -309,9 +366,9 @@ fn size_ahead(size: i64, ago: Duration) -> i64 {
 }
 
 /// A stored state without the values that are left in this node's block.
-fn seen(sequence: &SequenceDescriptor, stored: SequenceState, block: Option<Block>) -> SequenceState {
+fn seen(sequence: Definition, stored: SequenceState, block: Option<Block>) -> SequenceState {
     // Other nodes have taken values after this block.
-    let Some(block) = block.filter(|block| block.last() == stored.last) else { return stored };
+    let Some(block) = block.filter(|block| block.end() == stored) else { return stored };
     let last = block.next.wrapping_sub(block.increment);
     if (sequence.min..=sequence.max).contains(&last) {
         SequenceState { last, called: true }
@@ -320,56 +377,9 @@ fn seen(sequence: &SequenceDescriptor, stored: SequenceState, block: Option<Bloc
     }
 }
 
-pub fn encode(state: SequenceState) -> Bytes {
-    let mut out = vec![1];
-    base::encoding::put_i64(&mut out, state.last);
-    out.push(u8::from(state.called));
-    out.into()
-}
-
-pub fn decode(bytes: &[u8]) -> Result<SequenceState> {
-    let unknown = || corrupt("a sequence's state has an unknown format");
-    let [1, rest @ .., called] = bytes else { return Err(unknown()) };
-    let mut rest = rest;
-    let last = base::encoding::take_i64(&mut rest).map_err(|_| unknown())?;
-    if !rest.is_empty() || *called > 1 {
-        return Err(unknown());
-    }
-    Ok(SequenceState { last, called: *called == 1 })
-}
-
-/// The initial state of a new sequence.
-fn initial(sequence: &SequenceDescriptor) -> SequenceState {
-    SequenceState { last: sequence.start, called: false }
-}
-
-/// Takes up to `want` values. Returns the first one, and how many there are within the bounds.
-fn take(sequence: &SequenceDescriptor, state: SequenceState, want: i64) -> Result<(i64, i64)> {
-    let first = if !state.called {
-        state.last
-    } else {
-        let next = i128::from(state.last) + i128::from(sequence.increment);
-        if next > i128::from(sequence.max) {
-            if !sequence.cycle {
-                return Err(exhausted("maximum", sequence, sequence.max));
-            }
-            sequence.min
-        } else if next < i128::from(sequence.min) {
-            if !sequence.cycle {
-                return Err(exhausted("minimum", sequence, sequence.min));
-            }
-            sequence.max
-        } else {
-            next as i64
-        }
-    };
-    let end = if sequence.increment > 0 { sequence.max } else { sequence.min };
-    let room = (i128::from(end) - i128::from(first)) / i128::from(sequence.increment);
-    let count = i128::from(want).min(room + 1).max(1) as i64;
-    Ok((first, count))
-}
-
-fn exhausted(which: &str, sequence: &SequenceDescriptor, bound: i64) -> Error {
+pub(crate) fn exhausted(sequence: &SequenceDescriptor) -> Error {
+    let (which, bound) =
+        if sequence.increment > 0 { ("maximum", sequence.max) } else { ("minimum", sequence.min) };
     Error::new(
         sqlstate::SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
         format!("nextval: reached {which} value of sequence \"{}\" ({bound})", sequence.name),
@@ -393,49 +403,9 @@ pub fn type_bounds(ty: Type) -> (i64, i64) {
 mod tests {
     use super::*;
 
-    fn sequence(increment: i64, min: i64, max: i64, cycle: bool) -> SequenceDescriptor {
-        SequenceDescriptor {
-            id: DescriptorId(1),
-            database: DescriptorId(1),
-            schema: DescriptorId(1),
-            name: "s".into(),
-            owner: "root".into(),
-            ty: Type::Int8,
-            start: if increment > 0 { min } else { max },
-            increment,
-            min,
-            max,
-            cycle,
-            cache: 1,
-            owned_by: None,
-            counter: DescriptorId(1),
-        }
-    }
-
-    #[test]
-    fn blocks_stay_within_the_bounds() {
-        let up = sequence(2, 1, 10, false);
-        assert_eq!(take(&up, initial(&up), 32).expect("some"), (1, 5));
-        let last = SequenceState { last: 9, called: true };
-        assert_eq!(take(&up, last, 32).map_err(|e| e.code()), Err("2200H"));
-        assert_eq!(take(&sequence(2, 1, 10, true), last, 2).expect("cycles"), (1, 2));
-        let down = sequence(-3, -7, -1, false);
-        assert_eq!(take(&down, initial(&down), 32).expect("some"), (-1, 3));
-        let whole = sequence(1, i64::MIN, i64::MAX, false);
-        let end = SequenceState { last: i64::MAX - 1, called: true };
-        assert_eq!(take(&whole, end, 32).expect("one"), (i64::MAX, 1));
-    }
-
     #[test]
     fn a_block_that_is_fetched_ahead_lasts_a_minute() {
         let sizes = [0, 30, 120, 9999].map(|seconds| size_ahead(1000, Duration::from_secs(seconds)));
         assert_eq!(sizes, [4000, 2000, 500, 256]);
-    }
-
-    #[test]
-    fn a_sequence_state_survives_encoding() {
-        let state = SequenceState { last: -5, called: true };
-        assert_eq!(decode(&encode(state)).expect("reads"), state);
-        assert_eq!(decode(&[2, 0]).map_err(|e| e.code()), Err("XX001"));
     }
 }

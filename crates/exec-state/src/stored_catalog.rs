@@ -69,6 +69,8 @@ pub struct StoredCatalog {
     versions: AtomicU64,
     /// See [`StoredCatalog::has_audited_tables`].
     audited: AtomicBool,
+    /// See [`StoredCatalog::newest_shared_version`].
+    shared_version: AtomicU64,
     /// The limits of roles and databases in the newest snapshot. Lock `snapshots` first.
     pub(crate) limits: crate::limits::Limits,
 }
@@ -86,6 +88,7 @@ impl StoredCatalog {
             ids: Mutex::default(),
             versions: AtomicU64::new(0),
             audited: AtomicBool::new(false),
+            shared_version: AtomicU64::new(0),
             limits: Default::default(),
         })
     }
@@ -103,6 +106,11 @@ impl StoredCatalog {
     /// Whether a table of the newest snapshot has the option `audit_log`. It takes no lock.
     pub fn has_audited_tables(&self) -> bool {
         self.audited.load(Ordering::Acquire)
+    }
+
+    /// The shared version of the newest snapshot. It takes no lock.
+    pub(crate) fn newest_shared_version(&self) -> u64 {
+        self.shared_version.load(Ordering::Acquire)
     }
 
     fn of_version(&self, version: u64) -> Option<Arc<Snapshot>> {
@@ -133,6 +141,7 @@ impl StoredCatalog {
                 apply_statistics(&mut snapshots[0], *table, statistics);
             }
             self.audited.store(snapshot.has_audited_tables(), Ordering::Release);
+            self.shared_version.store(snapshot.shared_version, Ordering::Release);
             self.limits.follow(snapshot);
         }
         if snapshots.len() > SNAPSHOTS_KEPT.get()

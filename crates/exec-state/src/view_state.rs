@@ -110,6 +110,7 @@ pub fn gather<'a>(
                 let sequences: Vec<_> = objects.sequences().cloned().collect();
                 for sequence in sequences {
                     if session.rights.require(sequence.id, Privileges::USAGE | Privileges::SELECT).is_ok() {
+                        let sequence = session.present_sequence(sequence.id).await.unwrap_or(sequence);
                         let state = node.sequences.state(&sequence).await?;
                         report.last_values.extend(state.called.then_some((sequence.id, state.last)));
                     }

@@ -262,6 +262,9 @@ impl Node {
         self.stop_accepting.cancel();
         self.gateway.drain();
         end_sessions(&self.sessions, &self.gateway, self.config.drain_timeout, hurry.clone()).await;
+        if !matches!(tokio::time::timeout(END_TIMEOUT, self.sql.sequences.resign()).await, Ok(Ok(()))) {
+            tracing::info!("the ordered sequences that this node has served may have a gap");
+        }
         if tokio::time::timeout(END_TIMEOUT, self.sql.advisory_locks_freed()).await.is_err() {
             tracing::info!("the advisory locks of this node stay taken until their lease has expired");
         }

@@ -110,6 +110,8 @@ pub struct SequenceDescriptor {
     /// The id in the key of its state: its own at first. A restart assigns a new one, so a rollback returns to the old
     /// state, and no node uses its cached values any more.
     pub counter: DescriptorId,
+    /// ORDER: all sessions get its values in the order of their calls, wherever the nodes are.
+    pub is_ordered: bool,
 }
 
 /// A type made by CREATE TYPE or CREATE DOMAIN.

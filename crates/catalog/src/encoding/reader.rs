@@ -340,6 +340,7 @@ impl<'a> Reader<'a> {
             cache,
             owned_by: self.option(|r| Ok((r.id()?, r.small()?)))?,
             counter: id,
+            is_ordered: !self.is_at_end() && self.flag()?,
         })
     }
 

@@ -68,6 +68,11 @@ async fn make_good_rows(
     let mut rows = Batch::with_capacity(row.len(), batch.len());
     let mut values: Vec<Datum> = Vec::with_capacity(row.len());
     let session = cx.session().clone();
+    if batch.len() > 1
+        && let Some(taking) = session.take_values_ahead(row.iter(), batch.len())
+    {
+        taking.await?;
+    }
     let made = eval_rows(cx, |eval| {
         while rows.len() < batch.len() {
             let input = batch.row(rows.len());

@@ -125,6 +125,12 @@ impl Assignments<'_> {
         // The new row, followed by the columns of FROM: the input of RETURNING.
         let mut after = Batch::with_capacity(batch.width(), batch.len());
         let (set, session) = (self.set, cx.session().clone());
+        if batch.len() > 1 {
+            let taking = session.take_values_ahead(set.iter().map(|(_, expr)| expr), batch.len());
+            if let Some(taking) = taking {
+                taking.await?;
+            }
+        }
         let made = eval_rows(cx, |eval| {
             while after.len() < batch.len() {
                 let row = batch.row(after.len());

@@ -287,6 +287,7 @@ impl Mapper<'_> {
             cache,
             owned_by,
             counter: _,
+            is_ordered,
         } = old.clone();
         let ([id, database, schema], owner) = (self.place(id, database, schema), self.owner(owner));
         let owned_by = owned_by.and_then(|(table, column)| Some((self.ids.own(table)?, column)));
@@ -306,6 +307,7 @@ impl Mapper<'_> {
             cache,
             owned_by,
             counter: id,
+            is_ordered,
         }
     }
 

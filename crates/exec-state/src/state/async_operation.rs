@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 
 use super::{AsyncOperation, StatementSession};
 use crate::api::Severity;
-use crate::sequence::{SequenceState, undefined};
+use crate::sequence::SequenceState;
 
 impl StatementSession {
     /// Executes the operation that an expression waits for.
@@ -23,23 +23,16 @@ impl StatementSession {
 
     async fn do_operation(&self, operation: AsyncOperation) -> Result<()> {
         match operation {
-            AsyncOperation::Next(id) => {
-                let sequence =
-                    self.catalog.snapshot.sequence_by_id(id).cloned().ok_or_else(|| undefined(id))?;
-                if self.regions().is_some() {
-                    self.node.sequences.fresh.want(sequence.id);
-                }
-                self.node.sequences.fetch(&sequence).await
-            }
+            AsyncOperation::Next(id) => self.fetch_value(id).await,
             AsyncOperation::Set(id, last, called) => {
-                let catalog = &self.catalog.snapshot;
-                let sequence = catalog.sequence_by_id(id).ok_or_else(|| undefined(id))?;
+                let sequence = self.present_sequence(id).await?;
+                self.ordered_values.lock().retain(|(of, _)| *of != id);
                 self.node.sequences.set(sequence.counter, SequenceState { last, called }).await?;
                 // No other node has values of the session's temporary sequences.
                 if Some(sequence.schema) != self.shared.temporary() {
                     self.node.forget_sequence_elsewhere(sequence.counter).await;
                 }
-                self.recorded.note_set(sequence.counter, last, called);
+                self.recorded.note_set(self.setval_key(self.seen_sequence(id)?), last, called);
                 Ok(())
             }
             // It needs the transaction: see `eval_rows`.
@@ -68,8 +61,7 @@ impl StatementSession {
             AsyncOperation::Measure(measurement) => Box::pin(self.measure(measurement)).await,
             AsyncOperation::ResetCounters(relation) => Box::pin(self.do_reset_counters(relation)).await,
             AsyncOperation::Look(id) => {
-                let sequence =
-                    self.catalog.snapshot.sequence_by_id(id).cloned().ok_or_else(|| undefined(id))?;
+                let sequence = self.present_sequence(id).await?;
                 self.recorded.note_looked(id, self.node.sequences.state(&sequence).await?);
                 Ok(())
             }

@@ -37,6 +37,7 @@ mod restriction;
 mod routine_cache;
 mod savepoints;
 pub(crate) mod seeded_random;
+mod sequence_calls;
 mod session_reads;
 mod shared;
 mod signals;

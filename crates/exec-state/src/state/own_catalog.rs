@@ -120,6 +120,11 @@ impl Tx {
         &self.own.base
     }
 
+    /// The same, if it has changes.
+    pub fn catalog_below_changes(&self) -> Option<Arc<Snapshot>> {
+        (self.catalog.local != 0).then(|| self.own.base.clone())
+    }
+
     /// The descriptors that it has changed.
     pub fn changed(&self) -> impl Iterator<Item = DescriptorId> {
         self.own.changes.descriptors.iter().copied()

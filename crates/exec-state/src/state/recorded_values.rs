@@ -268,6 +268,15 @@ impl RecordedValues {
         }
     }
 
+    /// How many values of a sequence an earlier run has got after this point.
+    pub(crate) fn values_left(&self, sequence: DescriptorId) -> u64 {
+        let recording = self.recording.lock();
+        recording
+            .next
+            .get(&sequence)
+            .map_or(0, |series| series.values.len().saturating_sub(series.next) as u64)
+    }
+
     /// The id that an earlier run has taken at this point, if that was for the same purpose.
     pub fn id(&self, purpose: &str) -> Option<DescriptorId> {
         let ids = &mut self.recording.lock().ids;

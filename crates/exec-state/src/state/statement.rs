@@ -22,7 +22,7 @@ use crate::cancel::CancelHandle;
 use crate::hot_rows::ReadLocking;
 use crate::node::Node;
 use crate::seldom_used::SeldomUsed;
-use crate::sequence::SequenceState;
+use crate::sequence::{Block, SequenceState};
 use crate::statement_stats::StatementKey;
 
 /// A row of pg_cursors.
@@ -108,6 +108,10 @@ pub struct StatementSession {
     pub has_written: bool,
     /// The read timestamp of the transaction, if there is one.
     pub snapshot: Option<Arc<crate::kv::SharedSnapshot>>,
+    /// The catalog without the changes of the transaction, if it has any.
+    pub committed_catalog: Option<Arc<catalog::Snapshot>>,
+    /// The values of ordered sequences that it has taken for calls that are about to run.
+    pub(super) ordered_values: SeldomUsed<Vec<(DescriptorId, Block)>>,
     /// The transaction is read-only, and has neither written nor locked anything.
     pub only_reads: bool,
     /// Notifications that this statement sends.
@@ -163,6 +167,8 @@ impl StatementSession {
             shares_snapshot: false,
             has_written: false,
             snapshot: None,
+            committed_catalog: None,
+            ordered_values: SeldomUsed::default(),
             only_reads: false,
             notifications: SeldomUsed::default(),
             read_locking,
@@ -201,6 +207,7 @@ impl StatementSession {
         next.recorded = self.recorded.clone();
         next.portals = Mutex::new(self.portals.lock().clone());
         next.measured = Mutex::new(self.measured.lock().take());
+        next.ordered_values.lock().append(&mut self.ordered_values.lock());
         next.notifications.lock().append(&mut self.notifications.lock());
         next
     }
@@ -326,7 +333,7 @@ impl StatementSession {
     }
 
     /// Returns 25006 in a read-only transaction, except for temporary sequences.
-    fn check_writable(&self, what: &str, id: DescriptorId) -> Result<()> {
+    pub(super) fn check_writable(&self, what: &str, id: DescriptorId) -> Result<()> {
         let snapshot = &self.catalog.snapshot;
         let schema = snapshot.sequence_by_id(id).and_then(|sequence| snapshot.schema_by_id(sequence.schema));
         if !self.shared.is_read_only() || schema.is_some_and(|schema| schema.temporary.is_some()) {
@@ -347,7 +354,7 @@ impl StatementSession {
                 None => crate::sequence::undefined(id),
             });
         };
-        let Some(value) = self.recorded.next(sequence.counter, || self.node.sequences.draw(sequence)) else {
+        let Some(value) = self.recorded.next(sequence.counter, || self.draw(sequence)) else {
             return Err(self.wait_for(AsyncOperation::Next(id)));
         };
         self.note_current_value(id, value)?;
@@ -380,7 +387,7 @@ impl StatementSession {
                 ),
             ));
         }
-        if !self.recorded.was_set(sequence.counter, value, called) {
+        if !self.recorded.was_set(self.setval_key(sequence), value, called) {
             return Err(self.wait_for(AsyncOperation::Set(id, value, called)));
         }
         if called {

@@ -34,6 +34,7 @@ mod restore;
 mod role_limits;
 mod rows_read;
 mod schema_changes;
+mod sequences;
 mod sessions;
 mod small_scope;
 mod spill;

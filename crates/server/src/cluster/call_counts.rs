@@ -36,6 +36,7 @@ purposes! {
     Repair "repair",
     ReplicaLease "replica_lease",
     RollCall "roll_call",
+    Sequence "sequence",
     Session "session",
     Status "status",
     TableLock "table_lock",

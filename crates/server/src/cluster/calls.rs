@@ -238,6 +238,9 @@ calls! {
     Limits limits -> Vec<exec::LimitUsage>, (V8, Purpose::Status) => node.sql()?.limits_here();
     /// Whether the node has read the catalog anew, because such limits have changed.
     RefreshLimits refresh_limits -> bool, (V8, Purpose::Session) => node.sql()?.newest_catalog().await.is_ok();
+    /// A request to the node as the sequence server of this term.
+    Sequence sequence(term: u64, request: exec::sequence::Request) -> exec::sequence::Reply, (V8, Purpose::Sequence)
+        => node.sql()?.sequences.answer(term, request).await;
 }
 
 impl Call {

@@ -13,6 +13,7 @@ use exec::locks::NodeLocks;
 use exec::notify::Outgoing;
 use exec::plan_pins::OutlineAnswer;
 use exec::running_ids::{IdReport, IdStatus};
+use exec::sequence::{NoReply, Reply, Request, SequencePeers};
 use exec::statement_stats::{StatementKey, StatementReport};
 use exec::{CopyStatus, Gathered, IndexBuild};
 use futures::future::join_all;
@@ -222,6 +223,19 @@ impl exec::Gateways for OtherGateways {
 
     fn notify(&self, outgoing: Outgoing) {
         self.0.notifications.send(outgoing);
+    }
+}
+
+impl SequencePeers for OtherGateways {
+    fn ask(&self, node: NodeId, term: u64, request: Request) -> BoxFuture<'_, Result<Reply, NoReply>> {
+        Box::pin(async move {
+            self.0.peers.call_around(node, &Call::sequence(term, request)).await.map_err(
+                |error| match error {
+                    rpc::CallError::Lost(_) => NoReply::Lost,
+                    rpc::CallError::NotSent(_) | rpc::CallError::TooOld(_) => NoReply::NotSent,
+                },
+            )
+        })
     }
 }
 

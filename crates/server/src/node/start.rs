@@ -672,6 +672,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         node.table_locks.set_peers(Arc::new(peers.clone()));
         node.durable_jobs.set_peers(Arc::new(peers.clone()));
         node.set_gateways(Arc::new(gateways.clone()));
+        node.sequences.set_peers(Arc::new(gateways.clone()));
         if self.config.telemetry.watches_waits {
             self.spawn_until_stop("lock waits", node.clone().watch_waits());
         }

@@ -220,6 +220,8 @@ pub enum SeqOption {
     Cycle(bool),
     /// CACHE
     Cache(i64),
+    /// ORDER, NO ORDER
+    Order(bool),
     /// RESTART
     Restart(Option<i64>),
     /// OWNED BY (NONE = empty)

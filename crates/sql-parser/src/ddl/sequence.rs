@@ -48,12 +48,17 @@ impl Parser<'_> {
                 self.next();
                 SeqOption::Cycle(true)
             }
+            K::ORDER => {
+                self.next();
+                SeqOption::Order(true)
+            }
             K::NO => {
                 self.next();
                 match self.next().kw {
                     K::MINVALUE => SeqOption::Min(None),
                     K::MAXVALUE => SeqOption::Max(None),
                     K::CYCLE => SeqOption::Cycle(false),
+                    K::ORDER => SeqOption::Order(false),
                     _ => {
                         self.i -= 1;
                         return Err(self.error());

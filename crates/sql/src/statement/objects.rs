@@ -24,6 +24,8 @@ pub struct SequenceOptions {
     pub cycle: Option<bool>,
     /// CACHE.
     pub cache: Option<i64>,
+    /// ORDER, NO ORDER.
+    pub order: Option<bool>,
     /// RESTART [WITH]; `Some(None)` = to START.
     pub restart: Option<Option<i64>>,
     /// OWNED BY; `Some(None)` = NONE.

@@ -91,6 +91,7 @@ impl TestCatalog {
         self.sequences.push(Arc::new(SequenceDescriptor {
             id,
             counter: id,
+            is_ordered: false,
             database: DATABASE,
             schema: PUBLIC,
             name: name.into(),

@@ -71,6 +71,7 @@ impl Binder<'_> {
                     ));
                 }
                 SeqOption::Cache(n) => put(&mut out.cache, *n),
+                SeqOption::Order(order) => put(&mut out.order, *order),
                 SeqOption::Restart(n) => put(&mut out.restart, *n),
                 SeqOption::OwnedBy(name) => {
                     let owner = match name.as_slice() {
@@ -130,6 +131,7 @@ impl Binder<'_> {
             max: Some(Some(like.max)),
             cycle: Some(like.cycle),
             cache: Some(like.cache),
+            order: like.is_ordered.then_some(true),
             // As in PostgreSQL, whatever type the column has.
             ty: Some(Type::Int8),
             ..SequenceOptions::default()
