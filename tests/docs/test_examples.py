@@ -19,6 +19,7 @@ PAGES = [
     "sql/joins.md",
     "sql/large-objects.md",
     "sql/locks.md",
+    "sql/ltree.md",
     "sql/operators-and-casts.md",
     "sql/query-plans.md",
     "sql/tables.md",
