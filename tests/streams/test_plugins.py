@@ -104,12 +104,13 @@ VALUES = {
     "xid8": ["12"], "tsvector": ["a:1 b:2A"], "tsquery": ["a & !b"], "int4range": ["[1,5]", "empty"], "tstzrange": ["[2020-01-01,)"],
     "int8multirange": ["{[1,2),[5,7)}"], "int4[]": ["{1,NULL}", "[0:1][1:1]={{1},{2}}", "{}"], "text[]": ['{"a b","c\\"d",NULL}'],
     "char(2)[]": ["{a}"], "bit(2)[]": ["{10}"], "numeric(4,1)[]": ["{1}"], "bytea[]": ['{"\\\\x00"}'], "citext": ["Ab"], "citext[]": ["{Ab}"],
+    "ltree": ["a.b", ""], "ltree[]": ["{a.b}"], "lquery": ["a.*{1}"], "ltxtquery": ["a&!b"],
     "hstore": ["a=>1, b=>NULL"], "mood": ["glad"], "mood[]": ["{sad,glad}"], '"Odd Mood"': ["x"], "other.mood": ["calm"],
     "positive": ["3"], "small": ["3"], "positive[]": ["{1,2}"], "code": ["abc"], "flag": ["true"], "numbers": ["{1}"], "good_mood": ["glad"],
     "pair": ['(1,"a b",glad)', "(,,)"], "pair[]": ['{"(1,x,sad)"}'], "plain": ["(1)"], "span": ["[1.5,2)"],
 }
 TYPES = """
-    CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE SCHEMA other; CREATE TABLE plain (a int)
+    CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION ltree; CREATE SCHEMA other; CREATE TABLE plain (a int)
     CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TYPE "Odd Mood" AS ENUM ('x'); CREATE TYPE other.mood AS ENUM ('calm')
     CREATE DOMAIN positive AS int CHECK (VALUE > 0); CREATE DOMAIN small AS positive; CREATE DOMAIN code AS varchar(3)
     CREATE DOMAIN flag AS bool; CREATE DOMAIN numbers AS int[]; CREATE DOMAIN good_mood AS mood

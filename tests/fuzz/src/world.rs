@@ -37,6 +37,7 @@ const SCHEMA: &str = "
     CREATE SEQUENCE s;
     CREATE EXTENSION vector;
     CREATE EXTENSION fuzzystrmatch;
+    CREATE EXTENSION ltree;
     INSERT INTO t VALUES
         (1, 10, 'one', 1.5, '2024-02-29 12:00+00', '{\"k\": [1, null]}', '{a,NULL}'),
         (2, -3, 'two', -0.01, 'infinity', '\"x\"', '{}'),

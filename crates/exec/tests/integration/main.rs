@@ -21,6 +21,7 @@ mod incidents;
 mod index_check;
 mod limits;
 mod locks;
+mod ltree;
 mod mistyped;
 mod monitors;
 mod plan_cache;

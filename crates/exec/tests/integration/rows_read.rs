@@ -262,3 +262,28 @@ async fn a_limit_that_is_never_reached_does_not_make_a_join_quadratic() {
         assert!(shop.keys.load(Ordering::Relaxed) < 10_000, "{sql}");
     }
 }
+
+#[tokio::test]
+async fn the_operators_of_ltree_read_only_their_part_of_a_tree() {
+    let mut shop = Shop::new().await;
+    let tables = "
+        CREATE EXTENSION ltree; CREATE TABLE nodes (id int PRIMARY KEY, path ltree);
+        INSERT INTO nodes SELECT n, rtrim(regexp_replace(n::text, '(.)', '\\1.', 'g'), '.')::ltree FROM generate_series(1, 2000) n;
+        CREATE FUNCTION follow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            UPDATE nodes SET path = NEW.path || subpath(path, nlevel(OLD.path)) WHERE path <@ OLD.path; RETURN NULL; END $$;
+        CREATE TRIGGER follow AFTER UPDATE OF id ON nodes FOR EACH ROW EXECUTE FUNCTION follow(); ANALYZE nodes";
+    shop.client.rows(tables).await;
+    let lines = "
+        SELECT count(*) FROM nodes WHERE path <@ '1.2.3' => 11
+        SELECT count(*) FROM nodes WHERE path @> $1 [('1.2.3.4')] => 4
+        SELECT count(*) FROM nodes WHERE path ~ $1 [('1.2.3.*{1}')] => 10
+        SELECT count(*) FROM nodes p JOIN nodes c ON c.path <@ p.path WHERE p.id IN (123, 124) => 22
+        SELECT count(*) FROM nodes c JOIN nodes p ON c.path <@ p.path WHERE c.id IN (123, 1234) => 7
+        UPDATE nodes SET id = id, path = 'x' WHERE id = 150 RETURNING path => x
+        UPDATE nodes SET id = id, path = '1.5.0' WHERE id = 150 RETURNING path => 1.5.0";
+    for method in ["btree", "gist"] {
+        shop.client.rows(&format!("CREATE INDEX tree ON nodes USING {method} (path)")).await;
+        shop.reads_few_keys(lines).await;
+        shop.client.rows("DROP INDEX tree").await;
+    }
+}
