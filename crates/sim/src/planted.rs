@@ -496,6 +496,22 @@ const BUGS: &[(&str, &str, fn())] = &[
         "--faults isolation --fault-length 8000 --fault-gap 3000 --nodes 3 --latency 2 --workloads outbox",
         || exec(exec::planted::Bug::CommitOffTheRoll),
     ),
+    (
+        "serve-beyond-bound",
+        "--faults ambush --workloads sequence-order --nodes 3 --latency 2 --max-offset 250",
+        || exec(exec::planted::Bug::ServeBeyondBound),
+    ),
+    (
+        "serve-without-lease",
+        "--faults ambush --workloads sequence-order --nodes 3 --latency 2 --max-offset 250",
+        || exec(exec::planted::Bug::ServeWithoutLease),
+    ),
+    ("setval-passes-server", "--faults hand-over --workloads sequence-order --latency 2", || {
+        exec(exec::planted::Bug::SetvalPassesServer)
+    }),
+    ("gateway-keeps-spare", "--faults hand-over --workloads sequence-order --latency 2", || {
+        exec(exec::planted::Bug::GatewayKeepsSpare)
+    }),
     ("skip-recheck", "--workloads levels", || exec(exec::planted::Bug::SkipRecheck)),
     (
         "ignore-lost-lock",

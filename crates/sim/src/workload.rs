@@ -34,6 +34,7 @@ mod register;
 mod routines;
 mod row_mutex;
 mod sequence;
+mod sequence_order;
 mod set;
 mod shard_reads;
 mod statement_order;
@@ -149,6 +150,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
     ("shard-reads", |seed| seed % 59 == 37 && seed % 7 != 6, || Box::new(shard_reads::ShardReads)),
     ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
+    ("sequence-order", |seed| seed % 83 % 13 == 11, || Box::new(sequence_order::SequenceOrder::default())),
     // These give the run regions, so they run only if they are named.
     ("region-residency", |_| false, || Box::new(region_goals::RegionGoals::new(true))),
     ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),

@@ -132,3 +132,16 @@ fn a_split_that_empties_the_log_of_its_child_is_found() {
 fn a_catalog_that_changes_under_a_read_lease_is_found() {
     is_found("write-under-read-lease", 5, &["--workloads", "ddl"]);
 }
+
+/// SQ1, SQ2, SQ4 and SQ5.
+#[test]
+fn wrong_values_of_ordered_sequences_are_found() {
+    let options = "--faults ambush --workloads sequence-order --nodes 3 --latency 2 --max-offset 250";
+    let options: Vec<&str> = options.split(' ').collect();
+    let seeds = 3;
+    let without_bug = [&options[..], &["--original"][..]].concat();
+    crate::seeds::all_succeed((0..seeds).map(|seed: u64| (seed.to_string(), without_bug.clone())));
+    for bug in ["serve-beyond-bound", "serve-without-lease", "setval-passes-server", "gateway-keeps-spare"] {
+        is_found(bug, seeds, &options);
+    }
+}

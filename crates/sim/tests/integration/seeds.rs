@@ -56,6 +56,14 @@ fn ranges_join_and_leave_raft_groups_under_faults() {
     all_succeed(std::iter::once(("1".to_owned(), options)));
 }
 
+/// Seed 2 has clocks that differ by up to a second, and seed 12 begins at the version of the last release.
+#[test]
+fn sequences_keep_their_order_under_faults() {
+    let options =
+        ["--workloads", "sequence-order", "--faults", "power,restart,pause,isolation,held,lost-answers"];
+    all_succeed(["1", "2", "12"].into_iter().map(|seed| (seed.to_owned(), options.to_vec())));
+}
+
 /// Otherwise a failure could not be repeated.
 #[test]
 fn a_seed_always_gives_the_same_run() {
