@@ -16,6 +16,7 @@ from streams.sinks import Webhook, serving
 from .activities import Activity, Backups, Changefeed, Expiry, Replication
 from .member import Member, wait
 from .migrations import Migrations
+from .tickets import Tickets
 from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
 
 # The cluster version of the new binary.
@@ -31,6 +32,8 @@ KEEP_QUORUM = ("--drain-quorum-timeout", "1h")
 PLAN_EVERY = 5
 # The first cluster version with jobs and streams.
 JOBS_VERSION = 6
+# The first one with the setting `compatibility`.
+COMPATIBILITY_VERSION = 7
 
 
 class Run:
@@ -76,6 +79,8 @@ class Run:
                 Expiry(self.database),
                 Backups(self.database, self.external),
             ]
+        if self.old_version >= COMPATIBILITY_VERSION:
+            self.activities.append(Tickets(self.database, self.members))
         for client in self.clients:
             client.start()
         self.serves(self.members[0], "the old binary has created the cluster")
