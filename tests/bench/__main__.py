@@ -12,7 +12,7 @@ import psycopg
 from harness import Broken
 from harness.postgres import postgres_programs
 
-from . import backups, comparison, counters, headline, keys, page, queries, scaling, schema_changes, streams
+from . import backups, comparison, counters, headline, keys, page, queries, scaling, schema_changes, sequences, streams
 from .arguments import numbers, positive, program, some_of, two_numbers
 from .report import Report
 from .servers import Failed
@@ -33,6 +33,7 @@ def parse() -> argparse.Namespace:
     add("--rate", type=positive, default=30, help="transactions a second during --schema-changes (30)")
     add("--streams", action="store_true", help="instead of workloads: the delay of a change stream, and what it costs")
     add("--keys", action="store_true", help="instead of workloads: a block with and without an idempotency key, with 64 clients")
+    add("--sequences", action="store_true", help="instead of workloads: inserts with an ordered serial key and with blocks, on three nodes")
     add("--idle-ranges", type=positive, default=100, metavar="N", help="that the idle stream of --streams watches (100)")
     add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling or --streams 16)")
     add("--seconds", type=positive, help="of one run (3; with --headline 5); with --queries of thirty runs (30)")
@@ -54,6 +55,11 @@ def parse() -> argparse.Namespace:
     add("--parts", type=some_of(page.PARTS), metavar="A,B", help=f"of {', '.join(page.PARTS)} (all)")
     add("--pgvector", type=pathlib.Path, metavar="DIR", help="where the initdb of a PostgreSQL with pgvector is")
     options = parser.parse_args()
+    if options.sequences:
+        defaults = vars(parser.parse_args([options.binary, "--sequences"]))
+        if any(value != defaults[name] for name, value in vars(options).items() if name not in ("clients", "seconds", "pairs", "rows")):
+            parser.error("--sequences takes only --clients, --seconds, --pairs and --rows")
+        options.clients = options.clients or [1, 16]
     if options.page:
         taken = ("page", "parts", "pgvector", "postgres", "clients", "seconds", "pairs", "rows")
         defaults = vars(parser.parse_args([options.binary]))
@@ -98,7 +104,7 @@ def parse() -> argparse.Namespace:
         parser.error("--keys takes only --clients, --seconds, --pairs, --rows, --nodes and --follower")
     if not shutil.which("pgbench"):
         parser.error("pgbench is not installed")
-    if not (options.scaling or options.against or options.keys) and "postgres" in (options.schema_changes or ["postgres"]):
+    if not (options.scaling or options.against or options.keys or options.sequences) and "postgres" in (options.schema_changes or ["postgres"]):
         if not (options.postgres and (options.postgres / "initdb").exists()):
             parser.error("PostgreSQL's server is not installed, or --postgres does not name its programs")
         options.postgres = options.postgres.resolve()
@@ -137,6 +143,8 @@ def main() -> int:
             counters.run(options, report)
         elif options.keys:
             keys.run(options, report)
+        elif options.sequences:
+            sequences.run(options, report)
         elif not options.scaling:
             comparison.run(options, report)
     except (Broken, Failed, psycopg.Error) as error:

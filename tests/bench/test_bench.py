@@ -101,6 +101,15 @@ def test_keys():
         ["payment", "4", "with a key", other] for other in ("without", "SELECT 1 instead")]
 
 
+@pytest.mark.long
+def test_sequences():
+    rows = bench("--sequences --clients 1,6")
+    cases = [[f"{name}, {place}", "1"] for name in ("insert", "copy", "loop") for place in ("near", "far")] + [["insert, all nodes", "6"]]
+    assert [row[:4] for row in rows[:7]] == [[*case, "ordered", "blocks"] for case in cases]
+    calls = {row[0]: float(row[2]) for row in rows[8:]}
+    assert calls["insert, near"] == 0 and calls["insert, far"] == 1 and 0 < calls["copy, far"] < 0.1
+
+
 class Database(Server):
     """A database of the tests' shared node."""
 
