@@ -61,6 +61,17 @@ impl Snapshot {
         users.filter(|id| matches!(self.get(*id), Some(Descriptor::Auxiliary(_)))).collect()
     }
 
+    /// The statistics objects of a table, the oldest first. It notes no lookup, so DDL calls it within a search.
+    pub fn statistics_objects(&self, table: DescriptorId) -> Vec<Arc<AuxiliaryDescriptor>> {
+        let own = |id: DescriptorId| match self.descriptors.get(&id)? {
+            Descriptor::Auxiliary(object) if object.statistics().is_some_and(|it| it.table == table) => {
+                Some(object.clone())
+            }
+            _ => None,
+        };
+        self.index.find(Entry::Uses(table)).filter_map(own).collect()
+    }
+
     /// The triggers of an event, enabled or not, in the order in which they fire.
     pub fn event_triggers(
         &self,

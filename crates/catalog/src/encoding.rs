@@ -7,6 +7,7 @@ mod change_order;
 mod collation;
 mod constraints;
 mod distribution;
+mod extended_statistics;
 mod first_release;
 mod publication;
 mod reader;
@@ -319,18 +320,16 @@ fn decode_unmarked(bytes: &[u8]) -> Result<Descriptor> {
 /// Encodes a table's statistics.
 pub fn encode_statistics(statistics: &TableStatistics) -> Result<Vec<u8>> {
     let mut w = Writer::new(VERSION);
-    w.float(statistics.rows);
-    w.list(&statistics.columns, |w, (id, distinct, nulls)| {
-        w.uint(u64::from(*id));
-        w.float(*distinct);
-        w.float(*nulls);
-    });
+    w.counts(statistics);
     // The first release has neither a time nor distributions, and refuses further bytes.
-    if statistics.taken > 0 || !statistics.distributions.is_empty() {
+    if statistics.taken > 0 || !statistics.distributions.is_empty() || !statistics.extended.is_empty() {
         w.uint(statistics.taken);
     }
     for distribution in &statistics.distributions {
         w.distribution(distribution)?;
+    }
+    for extended in &statistics.extended {
+        w.extended_statistics(extended)?;
     }
     Ok(w.done())
 }
@@ -342,13 +341,16 @@ pub fn decode_statistics(bytes: &[u8]) -> Result<TableStatistics> {
         VERSION => {}
         other => return Err(corrupt(format!("statistics have unknown format version {other}"))),
     }
-    let (rows, columns) = (r.float()?, r.list(|r| Ok((r.small()?, r.float()?, r.float()?)))?);
-    let taken = if r.is_at_end() { 0 } else { r.uint()? };
-    let mut distributions = Vec::new();
+    let mut statistics = r.counts()?;
+    statistics.taken = if r.is_at_end() { 0 } else { r.uint()? };
     while !r.is_at_end() {
-        distributions.push(r.distribution()?);
+        if r.eat(extended_statistics::EXTENDED_MARK) {
+            statistics.extended.push(r.extended_statistics()?.into());
+        } else {
+            statistics.distributions.push(r.distribution()?);
+        }
     }
-    Ok(TableStatistics { rows, columns, taken, distributions })
+    Ok(statistics)
 }
 
 /// Encodes an entry of the change log: the ids of the changed descriptors.

@@ -23,6 +23,24 @@ pub fn object_name(first: &str, second: Option<&str>, label: &str) -> String {
     name
 }
 
+/// Joins the column names for the name of an object over several columns.
+pub fn joined(columns: &[String]) -> Option<String> {
+    if columns.is_empty() {
+        return None;
+    }
+    let mut out = String::new();
+    for column in columns {
+        if !out.is_empty() {
+            out.push('_');
+        }
+        out.push_str(column);
+        if out.len() >= NAME_MAX {
+            break;
+        }
+    }
+    Some(out)
+}
+
 /// The first free name of `first_second_label`, `first_second_label1` …
 pub fn choose(first: &str, second: Option<&str>, label: &str, taken: impl Fn(&str) -> bool) -> String {
     let name = object_name(first, second, label);

@@ -6,9 +6,9 @@ use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::analyzer::Analyzer;
 use exec_state::api::Severity;
 use exec_state::counters::Analysis;
-use exec_state::sample::Sample;
 use sql::statement::Maintained;
 use system_views::CounterReport;
 
@@ -78,14 +78,16 @@ impl Ddl<'_> {
             let mut cx = self.cx();
             let layout = cx.layout(&table)?;
             let session = cx.session().clone();
-            let sample =
-                Sample::draw(cx.node, &mut cx.tx, &layout.primary, &cx.state.memory, Some(&*session)).await?;
-            let mut statistics = sample.statistics(&table, self.node.env.clock().wall());
+            let analyzer = Analyzer {
+                node: cx.node,
+                catalog: &session.catalog,
+                memory: &cx.state.memory,
+                session: Some(&*session),
+            };
+            let mut statistics = analyzer.statistics(&mut cx.tx, &table, &layout.primary).await?;
+            statistics.taken = self.node.env.clock().wall();
             if !self.node.version.is_active(Version::PLACEMENT) {
                 (statistics.taken, statistics.distributions) = Default::default();
-            }
-            if self.catalog().is_restricted(&table) {
-                statistics.distributions.clear();
             }
             self.node.note_analysis(&table, Analysis::Statement, statistics.rows, counted);
             self.tx.put_statistics(table.id, statistics)?;

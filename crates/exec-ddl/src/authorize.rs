@@ -340,6 +340,9 @@ impl Rules<'_> {
 
     fn auxiliary(&self, change: &sql::statement::AuxiliaryChange) -> Result<()> {
         let object = &change.object;
+        if let Some(statistics) = object.statistics().filter(|_| change.is_creation()) {
+            self.rights.require_owner(statistics.table)?;
+        }
         match (&change.name_change, &object.definition) {
             (_, catalog::Auxiliary::EventTrigger(_)) if change.is_creation() => {
                 return Err(denied(format!("permission denied to create event trigger \"{}\"", object.name))

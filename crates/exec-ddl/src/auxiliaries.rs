@@ -1,4 +1,4 @@
-//! CREATE and ALTER of operators, casts, event triggers, and the objects of text search.
+//! CREATE and ALTER of operators, casts, event triggers, statistics objects, and the objects of text search.
 
 use std::sync::Arc;
 
@@ -25,7 +25,15 @@ impl Ddl<'_> {
         }
         let mut object = change.object.clone();
         let (kind, is_new) = (object.kind(), change.is_creation());
+        if let Auxiliary::Statistics(definition) = &mut object.definition {
+            self.limit_statistics_target(definition);
+        }
         if is_new {
+            if change.if_not_exists && self.catalog().auxiliary_like(&object).is_some() {
+                let message = format!("{} \"{}\" already exists, skipping", kind.noun(), object.name);
+                self.notice(sqlstate::DUPLICATE_OBJECT, message);
+                return Ok(());
+            }
             self.require_free(&object)?;
             object.id = self.next_id().await?;
             if kind != AuxiliaryKind::Cast {
@@ -34,7 +42,8 @@ impl Ddl<'_> {
         }
         let is_temporary =
             |id: &DescriptorId| self.catalog().get(*id).is_some_and(|it| self.catalog().is_temporary(it));
-        if object.dependencies().iter().any(is_temporary) {
+        let is_permanent = object.schema.is_none_or(|schema| !self.is_temporary(schema));
+        if is_permanent && object.dependencies().iter().any(is_temporary) {
             return Err(Error::unsupported(format!(
                 "a permanent {} that depends on a temporary object",
                 kind.noun()
@@ -88,6 +97,10 @@ impl Ddl<'_> {
             NameChange::Schema(schema) if system::schemas().iter().any(|it| it.id == *schema) => {
                 return Err(Error::unsupported("moving an object into a system schema"));
             }
+            NameChange::Schema(_) if old.schema.is_some_and(|schema| self.is_temporary(schema)) => {
+                let message = "cannot move objects into or out of temporary schemas";
+                return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+            }
             NameChange::Schema(schema) => new.schema = Some(*schema),
             NameChange::Owner(owner) => {
                 new.owner = self.owner(owner)?;
@@ -98,6 +111,9 @@ impl Ddl<'_> {
             return self.put(old.id, Descriptor::Auxiliary(Arc::new(new)));
         }
         self.require_free(&new)?;
+        if new.kind() == AuxiliaryKind::Statistics {
+            return self.put(old.id, Descriptor::Auxiliary(Arc::new(new)));
+        }
         // The new name gets its schema, because a built-in object of that name would hide it.
         let schema = new.schema.and_then(|id| self.catalog().schema_by_id(id));
         let schema = schema.map_or("", |schema| &schema.name);
@@ -124,7 +140,13 @@ impl Ddl<'_> {
             }
             (kind, _) => (sqlstate::DUPLICATE_OBJECT, format!("{} \"{}\"", kind.noun(), object.name)),
         };
-        Err(Error::new(code, what + " already exists"))
+        let is_moved = object.id.0 != 0 && object.kind() == AuxiliaryKind::Statistics;
+        match object.schema.filter(|_| is_moved).and_then(|id| self.catalog().schema_by_id(id)) {
+            Some(schema) => {
+                Err(Error::new(code, format!("{what} already exists in schema \"{}\"", schema.name)))
+            }
+            None => Err(Error::new(code, what + " already exists")),
+        }
     }
 
     /// A bound index expression contains the definitions of text search that it may use. If they change, the table gets

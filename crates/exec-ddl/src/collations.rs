@@ -163,8 +163,12 @@ impl Ddl<'_> {
         let is_written = |keys: &KeyCollations| {
             (0..keys.keys.len()).any(|at| keys.written(at).is_some_and(|own| own.oid() == id.0))
         };
-        let mut whole: BTreeSet<DescriptorId> =
-            self.views_over(id).into_iter().chain(self.routines_over(id)).collect();
+        let mut whole: BTreeSet<DescriptorId> = self
+            .views_over(id)
+            .into_iter()
+            .chain(self.routines_over(id))
+            .chain(catalog.auxiliaries_over(id))
+            .collect();
         let (mut parts, mut found) =
             (domain_parts_with(&catalog.everything(self.database()), &text), Vec::new());
         for table in catalog.tables(self.database()).filter(|table| !named.contains(&table.id)) {

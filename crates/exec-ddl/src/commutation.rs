@@ -48,6 +48,7 @@ pub fn commutes(statement: &Statement, tx: &Tx) -> Commutes {
             Commutes::Always
         }
         S::CreateIndex(_) | S::Reindex(_) | S::Comment { .. } | S::Analyze(_) => Commutes::Always,
+        S::Auxiliary(change) if change.object.statistics().is_some() => Commutes::Always,
         // Other sessions cannot see a new object. For a routine that is replaced, see `has_changed_routine`.
         S::CreateTable(_)
         | S::CreateTableAs(_)

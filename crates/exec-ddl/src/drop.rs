@@ -260,6 +260,7 @@ impl Ddl<'_> {
                     self.policies_over(id, None).into_iter().filter(|(table, _)| !named.contains(table));
                 out.extend(policies.map(|(table, name)| Dependent::Policy(table, name)));
             }
+            Some(Descriptor::Auxiliary(object)) if object.statistics().is_some() => return out,
             Some(Descriptor::Routine(_) | Descriptor::Auxiliary(_)) => {
                 let callers = self.callers_of(id).into_iter().filter(|(table, _)| !named.contains(table));
                 out.extend(callers.map(|(table, caller)| Dependent::Caller(table, caller)));
@@ -273,7 +274,13 @@ impl Ddl<'_> {
             _ => {}
         }
         let others = self.routines_over(id).into_iter().chain(self.catalog().auxiliaries_over(id));
-        out.extend(others.filter(|other| !named.contains(other)).map(Dependent::Relation));
+        // A statistics object goes with its table.
+        let goes_along = |other: DescriptorId| {
+            self.table_of_statistics(other).is_some_and(|table| table == id || named.contains(&table))
+        };
+        out.extend(
+            others.filter(|other| !named.contains(other) && !goes_along(*other)).map(Dependent::Relation),
+        );
         out
     }
 
@@ -509,6 +516,9 @@ impl Ddl<'_> {
                 self.leave_parents(&table)?;
                 self.leave_publications(id)?;
                 self.release_triggers(&table)?;
+                for object in self.statistics_objects(id) {
+                    self.remove(object.id)?;
+                }
                 let targets: BTreeSet<DescriptorId> =
                     table.foreign_keys.iter().map(|key| key.target).filter(|target| *target != id).collect();
                 for target in targets {
@@ -682,7 +692,12 @@ impl Ddl<'_> {
         let routines = inside.routines().map(|routine| routine.id);
         let collations: Vec<DescriptorId> = inside.collations().map(|collation| collation.id).collect();
         let content = tables.chain(sequences).chain(routines).chain(types.iter().map(|t| t.id));
-        let auxiliaries = inside.auxiliaries().into_iter().map(|object| object.id);
+        let has_table_here = |id: &DescriptorId| {
+            let table = self.table_of_statistics(*id).and_then(|table| self.catalog().table_by_id(table));
+            table.is_some_and(|table| table.schema == schema.id)
+        };
+        let auxiliaries =
+            inside.auxiliaries().into_iter().map(|object| object.id).filter(|id| !has_table_here(id));
         let content: Vec<DescriptorId> =
             content.chain(auxiliaries).chain(collations.iter().copied()).collect();
         let extensions: Vec<Arc<ExtensionDescriptor>> =

@@ -166,7 +166,11 @@ impl EventReport<'_> {
                 Some(id) => whole(*id),
                 None => {
                     let noun = self.tag.split_once(' ').map_or("", |(_, noun)| noun).to_ascii_lowercase();
-                    self.written_of_kind(if noun == "domain" { "type" } else { &noun })
+                    self.written_of_kind(match noun.as_str() {
+                        "domain" => "type",
+                        "statistics" => "statistics object",
+                        other => other,
+                    })
                 }
             },
         }
@@ -220,6 +224,7 @@ impl EventReport<'_> {
         match self.before.snapshot.get(id) {
             Some(Descriptor::Sequence(sequence)) => sequence.owned_by.is_some(),
             Some(Descriptor::Table(table)) => table.is_partition(),
+            Some(Descriptor::Auxiliary(object)) => object.statistics().is_some(),
             _ => false,
         }
     }

@@ -55,6 +55,7 @@ mod schema;
 mod sequence;
 mod sharding;
 mod standard_bodies;
+mod statistics;
 mod subscriptions;
 mod table_options;
 mod templates;
@@ -196,6 +197,7 @@ impl Ddl<'_> {
                 _ => return Err(Error::unsupported(tag)),
             }
             self.restore_region_type(statement).await?;
+            self.follow_statistics(&began.catalog, written)?;
             self.follow_row_types(&began.catalog, statement).await?;
             let before = began.catalog.snapshot.clone();
             self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));

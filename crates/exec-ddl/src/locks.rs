@@ -99,6 +99,11 @@ impl LockList<'_> {
             S::Refresh(refresh) if maintains(refresh.view.id) => self.one(refresh.view.id, Exclusive),
             S::AlterSequence { sequence, .. } => self.one(sequence.id, ShareRowExclusive),
             S::AlterSequenceName { sequence, .. } => self.one(sequence.id, AccessExclusive),
+            S::Auxiliary(change) if change.is_creation() => {
+                if let Some(statistics) = change.object.statistics() {
+                    self.one(statistics.table, ShareUpdateExclusive);
+                }
+            }
             S::Policy(change) => self.one(change.table, mode_of(statement)),
             S::Publication(change) if change.action != PublicationAction::Remove => {
                 change.tables.iter().for_each(|(table, _)| self.one(table.id, ShareUpdateExclusive));

@@ -1,32 +1,13 @@
 //! Generates names for constraints, indexes and sequences without a name, as PostgreSQL does.
 
-use catalog::generated_names::NAME_MAX;
-pub(super) use catalog::generated_names::choose;
+pub(super) use catalog::generated_names::{choose, joined};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
 use super::Ddl;
 
-/// Joins the column names for the name of an index over several columns.
-pub(super) fn joined(columns: &[String]) -> Option<String> {
-    if columns.is_empty() {
-        return None;
-    }
-    let mut out = String::new();
-    for column in columns {
-        if !out.is_empty() {
-            out.push('_');
-        }
-        out.push_str(column);
-        if out.len() >= NAME_MAX {
-            break;
-        }
-    }
-    Some(out)
-}
-
-/// The same, with a number behind each name that is repeated.
+/// As [`joined`], with a number behind each name that is repeated.
 pub(super) fn joined_keys(columns: &[String]) -> Option<String> {
     let mut distinct: Vec<String> = Vec::with_capacity(columns.len());
     for column in columns {

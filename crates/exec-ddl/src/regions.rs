@@ -231,15 +231,15 @@ impl Ddl<'_> {
 
     fn forget_sampled_values(&mut self, database: DescriptorId) -> Result<()> {
         let catalog = self.tx.catalog.clone();
+        // The statistics objects of a partitioned table have values from its partitions.
+        let has_values = |table: &TableDescriptor| table.locality.is_some() || table.is_partitioned();
         for table in
-            catalog.tables(database).filter(|table| catalog.is_restricted(table) && table.locality.is_some())
+            catalog.tables(database).filter(|table| catalog.is_restricted(table) && has_values(table))
         {
-            if let Some(old) = catalog.statistics(table.id).filter(|old| !old.distributions.is_empty()) {
-                let taken = self.node.env.clock().wall();
-                self.tx.put_statistics(
-                    table.id,
-                    TableStatistics { distributions: Vec::new(), taken, ..(*old).clone() },
-                )?;
+            if let Some(old) = catalog.statistics(table.id).filter(|old| old.has_values()) {
+                let mut new = TableStatistics { taken: self.node.env.clock().wall(), ..(*old).clone() };
+                new.forget_values();
+                self.tx.put_statistics(table.id, new)?;
             }
             keys::background_statistics(table.id).into_iter().try_for_each(|key| self.tx.delete(key))?;
         }

@@ -214,6 +214,8 @@ impl Ddl<'_> {
         let tables: Vec<_> = users.tables().filter(is_concerned).collect();
         let types: Vec<_> = users.types().collect();
         let routines: Vec<DescriptorId> = users.routines().map(|routine| routine.id).collect();
+        let auxiliaries: BTreeSet<DescriptorId> =
+            changed.iter().flat_map(|id| old.auxiliaries_over(*id)).collect();
         drop(searches);
         for table in tables.into_iter().filter(|table| table.id != id) {
             // Its text may mean a type of the same name in another schema.
@@ -264,7 +266,32 @@ impl Ddl<'_> {
                 self.put_type(new)?;
             }
         }
+        auxiliaries.into_iter().try_for_each(|object| self.renew_statistics(before, object, &renewal))?;
         routines.into_iter().try_for_each(|routine| self.renew_defaults(before, routine, &renewal))
+    }
+
+    /// The same for the expressions of a statistics object.
+    fn renew_statistics(
+        &mut self,
+        before: &SessionCatalog,
+        id: DescriptorId,
+        renewal: &Renewal<'_>,
+    ) -> Result<()> {
+        let (Some(old), Some(current)) = (before.snapshot.auxiliary(id), self.catalog().auxiliary(id)) else {
+            return Ok(());
+        };
+        let (Some(was), Some(mut new)) = (old.statistics(), current.statistics().cloned()) else {
+            return Ok(());
+        };
+        let Some(table) = before.snapshot.table_by_id(was.table) else { return Ok(()) };
+        // The statement may have renewed a text already, because of another type.
+        for text in new.expressions.iter_mut().filter(|text| was.expressions.contains(text)) {
+            let Ok(bound) = expressions::over_table(text, table, before) else { continue };
+            if let Some(expr) = renewal.of(&bound)? {
+                *text = expressions::rewritten(text, &expr, table);
+            }
+        }
+        if current.statistics() == Some(&new) { Ok(()) } else { self.put_statistics_object(&current, new) }
     }
 
     /// The same for the defaults of a routine's parameters.

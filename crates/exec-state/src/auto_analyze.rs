@@ -24,10 +24,10 @@ use proto::BoxFuture;
 use system_views::{Counter, CounterReport};
 use txn::{OwnWrites, Read, TxnOptions};
 
+use crate::analyzer::Analyzer;
 use crate::counters::Analysis;
 use crate::error::{corrupt, from_txn};
 use crate::node::Node;
-use crate::sample::Sample;
 
 base::threshold! {
     /// Whether tables are analyzed in the background after many of their rows have changed.
@@ -156,11 +156,9 @@ impl Node {
         let is_first = snapshot.statistics(id).is_none();
         let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
         let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
-        let sample = Sample::draw(self, &mut tx, &layout.primary, &self.memory, None).await?;
-        let mut statistics = sample.statistics(&table, taken);
-        if catalog.snapshot.is_restricted(&table) {
-            statistics.distributions.clear();
-        }
+        let analyzer = Analyzer { node: self, catalog: &catalog, memory: &self.memory, session: None };
+        let mut statistics = analyzer.statistics(&mut tx, &table, &layout.primary).await?;
+        statistics.taken = taken;
         if is_first && statistics.rows < ROWS_MIN {
             self.analyses.0.lock().too_small.insert(id, counted.get(id, Counter::Changes));
             return Ok(());

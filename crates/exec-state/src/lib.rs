@@ -10,6 +10,7 @@
 //! one, so that a change to an operator does not compile it again. Statements call such crates through [`Services`].
 
 mod advisory_host;
+pub mod analyzer;
 pub mod api;
 pub mod audit;
 mod auto_analyze;
@@ -31,6 +32,7 @@ mod domains;
 pub mod dropped_data;
 pub mod error;
 pub mod expressions;
+mod extended_statistics;
 mod garbage;
 mod gateways;
 pub mod hot_rows;
@@ -39,6 +41,7 @@ pub mod incidents;
 pub mod job_rows;
 pub mod jobs;
 pub mod key_columns;
+mod key_sample;
 pub mod key_sums;
 pub mod kv;
 pub mod large_object_store;
@@ -68,7 +71,7 @@ pub mod restore;
 mod rmw_prediction;
 pub mod row_ttl;
 pub mod running_ids;
-pub mod sample;
+mod sample;
 pub mod sample_source;
 pub mod seldom_used;
 pub mod sequence;

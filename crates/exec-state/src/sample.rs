@@ -5,18 +5,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::map::HashMap;
-use base::memory::{Account, Reservation};
+use base::memory::Reservation;
 use base::version::Version;
 use catalog::{Distribution, TableDescriptor, TableStatistics};
 use datum::row::Decoder;
 use datum::{Datum, Result, RowLayout};
 use proto::BoxFuture;
+use sql_eval::Expr;
 use tokio::time::{Instant, sleep};
 use txn::{OwnWrites, ScanOptions};
 
+use crate::analyzer::Analyzer;
 use crate::error::out_of_memory;
+use crate::key_sample::KeySample;
 use crate::kv::SpanScan;
-use crate::node::Node;
 use crate::sample_source::{SampleSource, stored_rows};
 use crate::state::StatementSession;
 use crate::state::Tx;
@@ -29,16 +31,18 @@ const PAGE_BYTES: u64 = 256 << 10;
 const ROWS_MAX: usize = 30_000;
 const VALUES_MAX: usize = 300_000;
 /// Larger values are not kept. They count as different from all others.
-const VALUE_BYTES_MAX: usize = 128;
+pub(crate) const VALUE_BYTES_MAX: usize = 128;
 
 base::threshold! {
     /// ANALYZE fetches a table with fewer rows as a whole. The leaseholders of a larger one count and sample it.
     FETCHED_ROWS: u64 = 2_000, Count "sql.analyze_fetched_rows", drawn 1..=16;
 }
 
-pub struct Sample {
+pub(crate) struct Sample {
     /// `None` stands for a value that is too large.
     rows: Vec<Vec<Option<Datum>>>,
+    /// The keys of statistics objects in the same rows.
+    keys: KeySample,
     rows_max: usize,
     /// The rows that were fetched, and the NULLs of each column in them.
     seen: u64,
@@ -50,17 +54,17 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// Samples the table whose primary index has this layout. Work without a session pauses between its pages.
+    /// Samples the table whose primary index has this layout, and the values of some keys over its row.
     ///
     /// Statistics are estimates, so a commit does not validate these reads.
     pub fn draw<'a>(
-        node: &'a Node,
+        analyzer: &'a Analyzer<'a>,
         tx: &'a mut Tx,
         layout: &'a Arc<RowLayout>,
-        memory: &'a Account,
-        session: Option<&'a StatementSession>,
+        keys: &'a [Expr],
     ) -> BoxFuture<'a, Result<Sample>> {
         Box::pin(async move {
+            let (node, session) = (analyzer.node, analyzer.session);
             let row_limit = if node.version.is_active(Version::RELEASE_0_4) { FETCHED_ROWS.get() } else { 0 };
             let options = ScanOptions {
                 row_limit,
@@ -69,12 +73,12 @@ impl Sample {
                 untracked: true,
                 ..ScanOptions::default()
             };
-            let mut sample = Sample::new(layout, memory);
+            let mut sample = Sample::new(analyzer, layout, keys);
             let fetched = sample.read(tx.scan_spans(layout.spans(), options), row_limit, tx, session).await?;
             if row_limit == 0 || fetched < row_limit {
                 return Ok(sample);
             }
-            sample = Sample::new(layout, memory);
+            sample = Sample::new(analyzer, layout, keys);
             let source = SampleSource::choose(node, layout.clone()).await?;
             let rows = sample.read(source.scan(tx, 0.0), 0, tx, session).await?;
             let share = sample.rows_max as f64 / rows.max(1) as f64;
@@ -84,16 +88,18 @@ impl Sample {
         })
     }
 
-    fn new(layout: &RowLayout, memory: &Account) -> Sample {
+    fn new(analyzer: &Analyzer<'_>, layout: &RowLayout, keys: &[Expr]) -> Sample {
         let width = layout.width as usize;
+        let rows_max = ROWS_MAX.min(VALUES_MAX / (width + keys.len()).max(1));
         Sample {
             rows: Vec::new(),
-            rows_max: ROWS_MAX.min(VALUES_MAX / width.max(1)),
+            keys: KeySample::new(keys.to_vec(), rows_max, analyzer.memory.reservation()),
+            rows_max,
             seen: 0,
             nulls: vec![0; width],
             table_rows: None,
             decoder: layout.decoder(None),
-            memory: memory.reservation(),
+            memory: analyzer.memory.reservation(),
         }
     }
 
@@ -112,11 +118,9 @@ impl Sample {
             let Some(page) = scan.next_page(tx).await? else { break };
             for (key, value) in stored_rows(page)? {
                 match self.decoder.decode_over(key.as_bytes(), &value, &mut row) {
-                    Ok(()) if self.add(&row) => {
-                        self.memory.grow(Sample::bytes_of(&row)).map_err(out_of_memory)?
-                    }
+                    Ok(()) => self.add(&row)?,
                     Err(error) if session.is_some() => return Err(error),
-                    _ => {}
+                    Err(_) => {}
                 }
             }
             match session {
@@ -135,28 +139,35 @@ impl Sample {
         row.iter().map(|value| value.memory_size().min(VALUE_BYTES_MAX) as u64).sum()
     }
 
-    /// Reservoir sampling (Vitter, 1985). Returns whether the sample has grown.
-    fn add(&mut self, row: &[Datum]) -> bool {
+    /// Reservoir sampling (Vitter, 1985).
+    fn add(&mut self, row: &[Datum]) -> Result<()> {
         self.nulls.iter_mut().zip(row).for_each(|(nulls, value)| *nulls += u64::from(value.is_null()));
         self.seen += 1;
         let kept = |value: &Datum| (value.memory_size() <= VALUE_BYTES_MAX).then(|| value.clone());
         if self.rows.len() < self.rows_max {
+            self.memory.grow(Sample::bytes_of(row)).map_err(out_of_memory)?;
             self.rows.push(row.iter().map(kept).collect());
-            return true;
+            return self.keys.put(self.rows.len() - 1, row);
         }
         // A hash instead of a random number: equal tables get equal statistics, and so equal plans.
         let place = foldhash::quality::FixedState::with_seed(0).hash_one(self.seen) % self.seen;
         if let Some(replaced) = self.rows.get_mut(place as usize) {
             *replaced = row.iter().map(kept).collect();
+            self.keys.put(place as usize, row)?;
         }
-        false
+        Ok(())
     }
 
-    /// `taken` is the time at which the scan began.
-    pub fn statistics(&self, table: &TableDescriptor, taken: u64) -> TableStatistics {
+    /// Frees all but the keys.
+    pub fn into_keys(self) -> KeySample {
+        self.keys.of_rows(self.table_rows.unwrap_or(self.seen as f64))
+    }
+
+    /// The statistics of the table and its columns, without their time.
+    pub fn statistics(&self, table: &TableDescriptor) -> TableStatistics {
         let rows = self.table_rows.unwrap_or(self.seen as f64);
         let scale = rows / self.seen.max(1) as f64;
-        let mut statistics = TableStatistics { rows, taken, ..TableStatistics::default() };
+        let mut statistics = TableStatistics { rows, ..TableStatistics::default() };
         for (at, (column, nulls)) in table.columns.iter().zip(&self.nulls).enumerate() {
             let all = self.rows.iter().filter_map(|row| row.get(at));
             let large = all.clone().filter(|value| value.is_none()).count();
@@ -173,12 +184,21 @@ impl Sample {
     }
 }
 
-/// Estimates the distinct values among `total`, from a sample of them (Haas and Stokes, 1998).
+/// Estimates the distinct values among `total`, from a sample of them.
 fn distinct(values: &[&Datum], large: usize, total: f64) -> f64 {
     let mut counts: HashMap<&Datum, u32> = HashMap::default();
     values.iter().for_each(|value| *counts.entry(value).or_default() += 1);
-    let once = (counts.values().filter(|count| **count == 1).count() + large) as f64;
-    let (sampled, found) = ((values.len() + large) as f64, (counts.len() + large) as f64);
+    distinct_among(counts.into_values().chain(std::iter::repeat_n(1, large)), total)
+}
+
+/// The same from how often the sample has each value (Haas and Stokes, 1998).
+pub(crate) fn distinct_among(counts: impl Iterator<Item = u32>, total: f64) -> f64 {
+    let (mut sampled, mut found, mut once) = (0.0_f64, 0.0_f64, 0.0_f64);
+    for count in counts {
+        sampled += f64::from(count);
+        found += 1.0;
+        once += if count == 1 { 1.0 } else { 0.0 };
+    }
     if sampled == 0.0 {
         return total;
     }

@@ -145,6 +145,7 @@ pub fn remove_content(tx: &mut Tx, schema: DescriptorId) -> Result<()> {
                 rows.push(Span::point(keys::sequence(sequence.counter)));
             }
             Descriptor::Type(ty) if ty.schema == schema => {}
+            Descriptor::Auxiliary(object) if object.schema == Some(schema) => {}
             _ => continue,
         }
         inside.push(id);

@@ -133,13 +133,18 @@ fn column_list(table: &TableDescriptor, ids: impl IntoIterator<Item = ColumnId>)
 fn index_key(table: &TableDescriptor, key: &IndexKey, style: Style<'_>) -> String {
     match &key.what {
         IndexKeyKind::Column(id) => column_name(table, *id),
-        IndexKeyKind::Expression(text, _) => match crate::parse::parse_expr(text) {
-            Ok(parsed) => {
-                let printed = print(&parsed, style);
-                if tree::looks_like_a_call(&parsed) { printed } else { format!("({printed})") }
-            }
-            Err(_) => format!("({text})"),
-        },
+        IndexKeyKind::Expression(text, _) => key_expression(text, style),
+    }
+}
+
+/// A stored expression as a key of an index or of a statistics object.
+pub fn key_expression(text: &str, style: Style<'_>) -> String {
+    match crate::parse::parse_expr(text) {
+        Ok(parsed) => {
+            let printed = print(&parsed, style);
+            if tree::looks_like_a_call(&parsed) { printed } else { format!("({printed})") }
+        }
+        Err(_) => format!("({text})"),
     }
 }
 

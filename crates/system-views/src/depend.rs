@@ -259,6 +259,9 @@ impl Edges<'_> {
     fn auxiliary(&mut self, object: &AuxiliaryDescriptor) {
         let from = Object(object.kind() as u32, object.id, 0);
         object.schema.into_iter().for_each(|schema| self.push(from, Object(NAMESPACE, schema, 0), NORMAL));
+        if let Some(statistics) = object.statistics() {
+            return self.statistics(from, statistics);
+        }
         let mut types: Vec<_> = object.types().iter().filter_map(|ty| ty.declared()).collect();
         types.dedup();
         types.into_iter().for_each(|ty| self.user_type(from, ty));
@@ -270,6 +273,19 @@ impl Edges<'_> {
         for id in object.used_oids() {
             if id >= FIRST_USER_ID || datum::extensions::of_member(id).is_some() {
                 self.push(from, Object(class, DescriptorId(id), 0), NORMAL);
+            }
+        }
+    }
+
+    fn statistics(&mut self, from: Object, definition: &StatisticsDefinition) {
+        self.columns(from, definition.table, definition.read_columns(), AUTO);
+        if definition.columns.is_empty() {
+            self.push(from, Object(CLASS, definition.table, 0), AUTO);
+        }
+        let Some(table) = self.catalog.snapshot.table_by_id(definition.table).cloned() else { return };
+        for text in &definition.expressions {
+            if let Ok(bound) = sql::bind_table_expr(text, &table, &self.catalog) {
+                self.named_objects(from, &bound);
             }
         }
     }

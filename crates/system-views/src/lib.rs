@@ -22,6 +22,7 @@ mod depend;
 mod descriptions;
 mod empty;
 mod enums;
+mod extended_statistics;
 mod extensions;
 mod functions;
 mod grants;
@@ -200,6 +201,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     empty::STORED,
     empty::TABLES,
     enums::TABLES,
+    extended_statistics::TABLES,
     extensions::TABLES,
     grants::TABLES,
     index_builds::TABLES,

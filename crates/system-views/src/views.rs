@@ -1,7 +1,7 @@
 //! pg_tables, pg_views and other views of PostgreSQL over the tables of `relations.rs`.
 
 use catalog::system_tables::pg_catalog::*;
-use catalog::{RelationKind, TableDescriptor};
+use catalog::{ColumnId, RelationKind, TableDescriptor, TableStatistics};
 use datum::{Batch, Datum, Result};
 
 use super::rows::{Rows, shown_columns, shown_indexes, text};
@@ -98,43 +98,52 @@ fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
     for table in ctx.tables() {
         let Some(found) = ctx.catalog.snapshot.statistics(table.id) else { continue };
         for column in shown_columns(table).filter(|column| rights.may_see(table.id, &[column.id])) {
-            let Some((_, distinct, nulls)) = found.columns.iter().find(|(id, ..)| *id == column.id) else {
-                continue;
-            };
-            // As in PostgreSQL, a number that grows with the table is given as a negative fraction of the rows.
-            let distinct = if *distinct > found.rows * 0.1 && found.rows > 0.0 {
-                -(distinct / found.rows).min(1.0)
-            } else {
-                *distinct
-            };
-            let ty = column.ty.ty;
-            let values = found.distributions.iter().find(|known| (known.column, known.ty) == (column.id, ty));
-            let (common, bounds) = values.map_or((&[][..], &[][..]), |known| (&known.common, &known.bounds));
-            let shown = |items: Vec<Datum>| match ty.array_of().filter(|_| !items.is_empty()) {
-                Some(array) => {
-                    let (settings, mut out) = (datum::settings::default_settings(), Vec::new());
-                    datum::text::to_text(&Datum::array(ty, items), array, settings, &mut out);
-                    text(String::from_utf8_lossy(&out))
-                }
-                None => Datum::Null,
-            };
-            let fractions = common.iter().map(|(_, fraction)| Datum::Float4(*fraction as f32)).collect();
-            let fractions = (!common.is_empty()).then(|| Datum::array(datum::Type::Float4, fractions));
-            rows.push([
+            let Some(values) = column_statistics(&found, column.id, column.ty.ty) else { continue };
+            let names = [
                 ("schemaname", ctx.schema_name(table.schema)),
                 ("tablename", text(&table.name)),
                 ("attname", text(&column.name)),
-                ("null_frac", Datum::Float4(*nulls as f32)),
-                ("avg_width", mean_width(ty, common.iter().map(|(value, _)| value).chain(bounds))),
-                ("n_distinct", Datum::Float4(distinct as f32)),
-                ("correlation", Datum::Null),
-                ("most_common_vals", shown(common.iter().map(|(value, _)| value.clone()).collect())),
-                ("most_common_freqs", fractions.unwrap_or_default()),
-                ("histogram_bounds", shown(bounds.to_vec())),
-            ]);
+            ];
+            rows.push(names.into_iter().chain(values));
         }
     }
     Ok(rows.done())
+}
+
+/// What pg_stats shows of the values of a column, and pg_stats_ext_exprs of those of an expression.
+pub(super) fn column_statistics(
+    found: &TableStatistics,
+    column: ColumnId,
+    ty: datum::Type,
+) -> Option<[(&'static str, Datum); 7]> {
+    let (_, distinct, nulls) = found.columns.iter().find(|(id, ..)| *id == column)?;
+    // As in PostgreSQL, a number that grows with the table is given as a negative fraction of the rows.
+    let distinct = if *distinct > found.rows * 0.1 && found.rows > 0.0 {
+        -(distinct / found.rows).min(1.0)
+    } else {
+        *distinct
+    };
+    let values = found.distributions.iter().find(|known| (known.column, known.ty) == (column, ty));
+    let (common, bounds) = values.map_or((&[][..], &[][..]), |known| (&known.common, &known.bounds));
+    let shown = |items: Vec<Datum>| match ty.array_of().filter(|_| !items.is_empty()) {
+        Some(array) => {
+            let (settings, mut out) = (datum::settings::default_settings(), Vec::new());
+            datum::text::to_text(&Datum::array(ty, items), array, settings, &mut out);
+            text(String::from_utf8_lossy(&out))
+        }
+        None => Datum::Null,
+    };
+    let fractions = common.iter().map(|(_, fraction)| Datum::Float4(*fraction as f32)).collect();
+    let fractions = (!common.is_empty()).then(|| Datum::array(datum::Type::Float4, fractions));
+    Some([
+        ("null_frac", Datum::Float4(*nulls as f32)),
+        ("avg_width", mean_width(ty, common.iter().map(|(value, _)| value).chain(bounds))),
+        ("n_distinct", Datum::Float4(distinct as f32)),
+        ("correlation", Datum::Null),
+        ("most_common_vals", shown(common.iter().map(|(value, _)| value.clone()).collect())),
+        ("most_common_freqs", fractions.unwrap_or_default()),
+        ("histogram_bounds", shown(bounds.to_vec())),
+    ])
 }
 
 /// The size of a type, or the mean size of those values of a column that the statistics have. NULL without any.

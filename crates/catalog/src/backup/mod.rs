@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | cluster | all that is not temporary | |
 //! | databases | all that lies in them | all roles, without passwords |
-//! | tables | they, their partitions, children and sequences | what they [need](Snapshot::needs), and their neighbours |
+//! | tables | they, their partitions, children, sequences and statistics objects | what they [need](Snapshot::needs), and their neighbours |
 //!
 //! The contents of a backup's own catalog are the same again. So a restore finds out here which rows the backup has.
 
@@ -236,7 +236,7 @@ pub fn snapshot_of(descriptors: impl IntoIterator<Item = (Key, Bytes)>) -> Resul
     Ok(snapshot)
 }
 
-/// These relations with their partitions and children at all levels, and the sequences that belong to any of them.
+/// These relations with their partitions and children at all levels, and the sequences and statistics objects of these.
 pub fn with_members(catalog: &Snapshot, relations: &[DescriptorId]) -> BTreeSet<DescriptorId> {
     let mut owned: BTreeMap<DescriptorId, Vec<DescriptorId>> = BTreeMap::new();
     for (id, descriptor) in catalog.descriptors() {
@@ -250,7 +250,16 @@ pub fn with_members(catalog: &Snapshot, relations: &[DescriptorId]) -> BTreeSet<
         let Some(table) = catalog.table_by_id(id) else { return Vec::new() };
         let identities = table.columns.iter().filter_map(ColumnDescriptor::identity_sequence);
         let sequences = owned.get(&id).into_iter().flatten();
-        table.inheritance.children.iter().chain(sequences).copied().chain(identities).collect()
+        let statistics = catalog.statistics_objects(id).into_iter().map(|object| object.id);
+        table
+            .inheritance
+            .children
+            .iter()
+            .chain(sequences)
+            .copied()
+            .chain(identities)
+            .chain(statistics)
+            .collect()
     })
 }
 

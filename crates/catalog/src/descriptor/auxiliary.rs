@@ -1,10 +1,10 @@
-//! [`AuxiliaryDescriptor`]: an operator, a cast, an event trigger, or a configuration or dictionary of text search.
+//! [`AuxiliaryDescriptor`]: an operator, a cast, an event trigger, a statistics object, or an object of text search.
 //!
 //! These objects have no rows and no privileges. They share the code for names, owners, comments, drops and backups.
 
 use datum::cast::CastContext;
 
-use super::{DescriptorId, FIRST_USER_ID, RoutineType, TriggerMode, user_type_id};
+use super::{DescriptorId, FIRST_USER_ID, RoutineType, StatisticsDefinition, TriggerMode, user_type_id};
 
 /// An auxiliary object that a user has created.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,6 +36,8 @@ pub enum Auxiliary {
     Dictionary(u32, Vec<(String, String)>),
     /// An event trigger.
     EventTrigger(EventTriggerDefinition),
+    /// A statistics object.
+    Statistics(StatisticsDefinition),
 }
 
 /// The kinds of auxiliary objects. The number is the OID of the system table that lists them, and is stored.
@@ -51,6 +53,8 @@ pub enum AuxiliaryKind {
     Dictionary = 3600,
     /// pg_event_trigger
     EventTrigger = 3466,
+    /// pg_statistic_ext
+    Statistics = 3381,
 }
 
 /// An operator. It stands for a call of its function.
@@ -154,7 +158,13 @@ impl AuxiliaryDescriptor {
             Auxiliary::Configuration(_) => AuxiliaryKind::Configuration,
             Auxiliary::Dictionary(..) => AuxiliaryKind::Dictionary,
             Auxiliary::EventTrigger(_) => AuxiliaryKind::EventTrigger,
+            Auxiliary::Statistics(_) => AuxiliaryKind::Statistics,
         }
+    }
+
+    /// Its definition, if it is a statistics object.
+    pub fn statistics(&self) -> Option<&StatisticsDefinition> {
+        if let Auxiliary::Statistics(definition) = &self.definition { Some(definition) } else { None }
     }
 
     /// The types that tell an operator or a cast from others of its name.
@@ -192,11 +202,12 @@ impl AuxiliaryDescriptor {
         }
     }
 
-    /// The OIDs of the function, the dictionaries or the template that it uses. They may be built in.
+    /// The OIDs of the function, the dictionaries, the template or what else it uses. They may be built in.
     pub fn used_oids(&self) -> Vec<u32> {
         let mut all: Vec<u32> = match &self.definition {
             Auxiliary::Configuration(mapping) => mapping.iter().map(|(_, dictionary)| *dictionary).collect(),
             Auxiliary::Dictionary(template, _) => vec![*template],
+            Auxiliary::Statistics(statistics) => statistics.uses.clone(),
             _ => self.function().into_iter().collect(),
         };
         all.sort_unstable();
@@ -209,6 +220,7 @@ impl AuxiliaryDescriptor {
         let types = self.types().iter().filter_map(|ty| user_type_id(ty.declared()?));
         types
             .chain(self.used_oids().into_iter().map(DescriptorId))
+            .chain(self.statistics().map(|statistics| statistics.table))
             .filter(|id| id.0 >= FIRST_USER_ID)
             .collect()
     }
@@ -222,8 +234,14 @@ impl AuxiliaryDescriptor {
 
 impl AuxiliaryKind {
     /// All kinds.
-    pub const ALL: [AuxiliaryKind; 5] =
-        [Self::Operator, Self::Cast, Self::Configuration, Self::Dictionary, Self::EventTrigger];
+    pub const ALL: [AuxiliaryKind; 6] = [
+        Self::Operator,
+        Self::Cast,
+        Self::Configuration,
+        Self::Dictionary,
+        Self::EventTrigger,
+        Self::Statistics,
+    ];
 
     /// What messages call it.
     pub fn noun(self) -> &'static str {
@@ -233,6 +251,7 @@ impl AuxiliaryKind {
             Self::Configuration => "text search configuration",
             Self::Dictionary => "text search dictionary",
             Self::EventTrigger => "event trigger",
+            Self::Statistics => "statistics object",
         }
     }
 

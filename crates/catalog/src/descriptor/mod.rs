@@ -4,6 +4,7 @@
 mod auxiliary;
 mod collation;
 mod distribution;
+mod extended_statistics;
 mod extension;
 mod index_method;
 mod inheritance;
@@ -29,6 +30,7 @@ use std::sync::Arc;
 pub use auxiliary::*;
 pub use collation::*;
 pub use distribution::*;
+pub use extended_statistics::*;
 pub use extension::*;
 pub use index_method::*;
 pub use inheritance::*;
@@ -94,7 +96,7 @@ pub enum Descriptor {
     Reservation(Arc<Reservation>),
     /// A publication.
     Publication(Arc<PublicationDescriptor>),
-    /// An operator, a cast, an event trigger, or an object of text search.
+    /// An operator, a cast, an event trigger, a statistics object, or an object of text search.
     Auxiliary(Arc<AuxiliaryDescriptor>),
 }
 

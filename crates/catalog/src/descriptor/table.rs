@@ -387,6 +387,8 @@ pub struct TableStatistics {
     pub taken: u64,
     /// The values of some columns.
     pub distributions: Vec<super::Distribution>,
+    /// The findings for its statistics objects.
+    pub extended: Vec<std::sync::Arc<super::ExtendedStatistics>>,
 }
 
 impl TableDescriptor {

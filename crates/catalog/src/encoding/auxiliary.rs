@@ -62,6 +62,7 @@ impl Writer {
                 self.id(*function);
                 self.one_of(&MODES, mode);
             }
+            Auxiliary::Statistics(definition) => self.statistics_definition(definition),
         }
     }
 }
@@ -115,6 +116,7 @@ impl Reader<'_> {
                 function: self.id()?,
                 mode: self.one_of(&MODES)?,
             }),
+            AuxiliaryKind::Statistics => Auxiliary::Statistics(self.statistics_definition()?),
         })
     }
 }

@@ -38,6 +38,13 @@ impl<'a> Reader<'a> {
         Ok(*first)
     }
 
+    /// Reads this byte, if it comes next.
+    pub fn eat(&mut self, byte: u8) -> bool {
+        let Some(rest) = self.rest.strip_prefix(&[byte]) else { return false };
+        self.rest = rest;
+        true
+    }
+
     pub fn flag(&mut self) -> Result<bool> {
         match self.byte()? {
             0 => Ok(false),

@@ -22,13 +22,10 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_stat_get_dead_tuples", |_| Ok(Datum::Int8(0))),
     function("pg_stat_get_last_autovacuum_time", null),
     function("pg_tablespace_location", |_| Ok(Datum::text(""))),
-    // Features that do not exist here: extended statistics, files …
+    // Features that do not exist here, such as files.
     function("inet_server_addr", null),
     function("inet_server_port", null),
     function("pg_column_compression", null),
-    function("pg_get_statisticsobjdef", null),
-    function("pg_get_statisticsobjdef_columns", null),
-    function("pg_get_statisticsobjdef_expressions", null),
     function("pg_relation_filepath", null),
     function("pg_xact_commit_timestamp", null),
 ];

@@ -25,7 +25,9 @@ pub(super) fn check(
 ) -> Result<(), Failure> {
     let comparison =
         Comparison { restore, ids, old: Routines::of(restore.backup()), new: Routines::of(catalog) };
-    for id in &restore.selection.objects {
+    let is_relation =
+        |id: &&DescriptorId| !matches!(restore.backup().get(**id), Some(Descriptor::Auxiliary(_)));
+    for id in restore.selection.objects.iter().filter(is_relation) {
         let unknown = comparison.of_table(*id).map_err(|error| Failure::of(restore, *id, error))?;
         if !unknown.is_empty() {
             let table = describe(catalog, ids.object(*id));

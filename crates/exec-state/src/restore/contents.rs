@@ -46,7 +46,7 @@ pub(super) fn write(
             tx.put(keys::sequence(*new), sequence::encode(state))?;
         }
         if let Some(mut statistics) = backup.table_by_id(*old).and_then(|_| statistics(restore, *old)) {
-            statistics.distributions.iter_mut().for_each(|it| it.ty = ids.value_type(it.ty));
+            ids.statistics(&mut statistics);
             tx.put_statistics(*new, statistics)?;
         }
     }

@@ -1,11 +1,12 @@
 //! [`IdMap`]: what the ids of a backup mean in this cluster, also inside of types and texts.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use catalog::backup::{Named, is_system_object, mentions};
 use catalog::{
     Auxiliary, AuxiliaryDescriptor, CastDefinition, CastMethod, Choices, DescriptorId, FIRST_USER_ID,
-    RoutineType, constraint_of,
+    RoutineType, TableStatistics, constraint_of,
 };
 use datum::builtin::range::user::{RangeDefinition, TypeIdentity};
 use datum::collation::Collation;
@@ -98,9 +99,25 @@ impl IdMap {
                 mapping.iter_mut().for_each(|(_, oid)| *oid = self.oid(*oid))
             }
             Auxiliary::EventTrigger(trigger) => trigger.function = self.id(trigger.function),
+            Auxiliary::Statistics(statistics) => {
+                statistics.table = self.id(statistics.table);
+                statistics.uses.iter_mut().for_each(|oid| *oid = self.oid(*oid));
+                statistics.expressions.iter_mut().for_each(|text| *text = self.text(text));
+            }
             Auxiliary::Cast(_) | Auxiliary::Dictionary(..) => {}
         }
         new
+    }
+
+    /// The statistics of a table. The findings for an object that is not restored get the id of nothing.
+    pub fn statistics(&self, statistics: &mut TableStatistics) {
+        statistics.distributions.iter_mut().for_each(|it| it.ty = self.value_type(it.ty));
+        for extended in &mut statistics.extended {
+            let extended = Arc::make_mut(extended);
+            extended.object = self.id(extended.object);
+            extended.types.iter_mut().flatten().for_each(|ty| *ty = self.value_type(*ty));
+            self.statistics(Arc::make_mut(&mut extended.keys));
+        }
     }
 
     pub fn routine_type(&self, ty: RoutineType) -> RoutineType {

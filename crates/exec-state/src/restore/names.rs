@@ -135,9 +135,24 @@ impl Names {
         Ok(names)
     }
 
-    /// Gives the descriptors their names.
+    /// Gives the descriptors their names. A statistics object whose name is taken gets a number after it.
     pub fn apply(&self, restore: &Restore<'_>, restored: &mut Restored) {
+        let mut statistics = BTreeSet::new();
         for (id, descriptor) in restored {
+            if let Descriptor::Auxiliary(object) = descriptor
+                && object.statistics().is_some()
+            {
+                let object = Arc::make_mut(object);
+                let stem = object.name.clone();
+                for number in 0.. {
+                    object.name = numbered(&stem, number);
+                    if restore.live.auxiliary_like(object).is_none()
+                        && statistics.insert((object.schema, object.name.clone()))
+                    {
+                        break;
+                    }
+                }
+            }
             let Some((schema, name)) = self.given.get(id).cloned() else { continue };
             match (descriptor, restore.backup().table_by_id(*id)) {
                 (Descriptor::Sequence(sequence), _) => {

@@ -48,6 +48,8 @@ pub(super) struct ColumnEstimate {
     pub(super) is_key: bool,
     /// No statistics tell its values.
     pub(super) is_guess: bool,
+    /// The key of a [statistics object](super::statistics_objects) whose values it has.
+    pub(super) key: Option<ColId>,
 }
 
 impl ColumnEstimate {
@@ -65,10 +67,11 @@ impl ColumnEstimate {
             fixed: None,
             is_key: false,
             is_guess: true,
+            key: None,
         }
     }
 
-    fn with_values(self, values: f64) -> ColumnEstimate {
+    pub(super) fn with_values(self, values: f64) -> ColumnEstimate {
         ColumnEstimate { domain: values, distinct: values, is_guess: false, ..self }
     }
 
@@ -103,13 +106,15 @@ impl Estimate {
     }
 
     /// The column `id` that an expression computes from these rows.
-    fn computed(&self, id: ColId, expr: &Expr) -> ColumnEstimate {
+    pub(super) fn computed(&self, id: ColId, expr: &Expr) -> ColumnEstimate {
         let guess = ColumnEstimate::guessed(id, self.rows);
         let read = self.read_by(expr);
         match read.first().and_then(|first| self.column(*first)) {
             Some(same) if matches!(narrow(expr), Expr::Column(..)) => ColumnEstimate { id, ..*same },
             Some(_) if expr.ty() == Type::Bool => guess.with_values(2.0),
-            Some(only) if read.len() == 1 => ColumnEstimate { id, class: id, is_key: false, ..*only },
+            Some(only) if read.len() == 1 => {
+                ColumnEstimate { id, class: id, is_key: false, key: None, ..*only }
+            }
             None if expr.is_const() => guess.with_values(1.0),
             _ => guess,
         }
@@ -258,7 +263,7 @@ impl Planner<'_> {
             Rel::Project { input, exprs } => {
                 let own: Vec<&(ColId, Expr)> = exprs.iter().filter(|(id, _)| wanted.contains(id)).collect();
                 let below = self.estimate(input, &and_read(&[], own.iter().map(|(_, expr)| expr)));
-                let columns = own.iter().map(|(id, expr)| below.computed(*id, expr)).collect();
+                let columns = own.iter().map(|(id, expr)| self.computed(&below, *id, expr)).collect();
                 Estimate { rows: below.rows, columns }
             }
             Rel::Sort { input, .. }
@@ -320,9 +325,11 @@ impl Planner<'_> {
 
     fn stored_column(&self, id: ColId, source: ColId, rows: f64) -> ColumnEstimate {
         let guess = ColumnEstimate { source, ..ColumnEstimate::guessed(id, rows) };
-        match self.counted(id) {
+        let of_object = self.objects.counted(id);
+        match of_object.or_else(|| self.counted(id)) {
             Some((distinct, nulls)) => {
-                ColumnEstimate { not_null: 1.0 - nulls, is_key: distinct >= 0.9 * rows, ..guess }
+                let key = of_object.map(|_| id);
+                ColumnEstimate { not_null: 1.0 - nulls, is_key: distinct >= 0.9 * rows, key, ..guess }
                     .with_values(distinct)
             }
             None => guess,
@@ -331,17 +338,19 @@ impl Planner<'_> {
 
     fn first_of_groups(&self, input: &Rel, keys: &[ColId], wanted: &[ColId]) -> Estimate {
         let below = self.estimate(input, &[keys, wanted].concat());
-        let rows = below.groups(keys.iter().filter_map(|id| below.column(*id)));
+        let rows = self.groups(&below, keys.iter().filter_map(|id| below.column(*id)));
         below.with_rows(rows)
     }
 
     fn grouped(&self, input: &Rel, group: &[(ColId, Expr)], sets: &[Vec<usize>]) -> Estimate {
         let below = self.estimate(input, &and_read(&[], group.iter().map(|(_, expr)| expr)));
         let mut columns: Vec<ColumnEstimate> =
-            group.iter().map(|(id, expr)| below.computed(*id, expr)).collect();
+            group.iter().map(|(id, expr)| self.computed(&below, *id, expr)).collect();
         let rows: f64 = match sets {
-            [] => below.groups(&columns),
-            _ => sets.iter().map(|set| below.groups(set.iter().filter_map(|at| columns.get(*at)))).sum(),
+            [] => self.groups(&below, &columns),
+            _ => {
+                sets.iter().map(|set| self.groups(&below, set.iter().filter_map(|at| columns.get(*at)))).sum()
+            }
         };
         for column in &mut columns {
             (column.source, column.source_rows, column.source_kept) = (group[0].0, rows, rows);
@@ -365,6 +374,9 @@ impl Planner<'_> {
             let share = if own.is_empty() { 1.0 } else { self.narrow_column(column, &own, is_table) };
             kept *= share;
             shares.push(share);
+        }
+        if is_table && self.objects.concern(conds) {
+            kept = self.selectivity_of_all(conds.iter().copied());
         }
         for (column, share) in input.columns.iter_mut().zip(shares) {
             // A value stays if the conditions on other columns keep any of its rows.
@@ -418,6 +430,7 @@ fn appended(mut all: Estimate, next: Estimate) -> Estimate {
             fixed: None,
             is_key: false,
             is_guess: column.is_guess || other.is_guess,
+            key: None,
             ..*column
         };
         true

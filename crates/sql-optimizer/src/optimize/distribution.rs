@@ -103,10 +103,17 @@ impl Planner<'_> {
         Some(if expr.ty() == ty { value } else { key_bound::bound(value, true, End::Lower, ty, zone).0 })
     }
 
+    /// The statistics that describe a stored column or the stand-in of an expression, and its id there.
+    fn statistics_of(&self, id: ColId) -> Option<(Arc<TableStatistics>, u32)> {
+        match self.cols.get(id as usize)?.origin {
+            Some((table, column)) => Some((self.catalog.statistics(table)?, column)),
+            None => self.objects.of_key(id).map(|(statistics, column)| (statistics.clone(), column)),
+        }
+    }
+
     /// The statistics of a column, if its values can be compared with those of this type.
     pub(super) fn column(&self, id: ColId, ty: Type) -> Option<Column> {
-        let (table, column) = self.cols.get(id as usize)?.origin?;
-        let table = self.catalog.statistics(table)?;
+        let (table, column) = self.statistics_of(id)?;
         let (_, distinct, nulls) = *table.columns.iter().find(|known| known.0 == column)?;
         let family = |ty: Type| match ty {
             Type::Int2 | Type::Int4 => Type::Int8,
@@ -151,7 +158,7 @@ impl Planner<'_> {
             }
             Expr::IsNull(inner) => {
                 let Expr::Column(id, _) = strip(inner) else { return None };
-                self.catalog.statistics(self.cols.get(*id as usize)?.origin?.0)?;
+                self.statistics_of(*id)?;
                 // An outer join may add NULLs, and so may later writes.
                 return Some(self.counted(*id)?.1.max(0.005));
             }
@@ -177,7 +184,7 @@ impl Planner<'_> {
     }
 
     /// The fraction of rows that all conditions keep. They count as independent, except for the bounds of one column.
-    pub(super) fn selectivity_of_all<'e>(&self, conds: impl IntoIterator<Item = &'e Expr>) -> f64 {
+    pub(super) fn independent_selectivity<'e>(&self, conds: impl IntoIterator<Item = &'e Expr>) -> f64 {
         let mut all = 1.0;
         let mut ranges: Vec<Range> = Vec::new();
         for cond in conds {

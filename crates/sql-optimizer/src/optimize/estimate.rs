@@ -2,6 +2,7 @@
 //!
 //! The formulas are System R's (Selinger et al., 1979): independence and uniform values. Comparisons with constants use
 //! the statistics of their column, if it has some ([`super::distribution`]), and so do patterns ([`super::sampling`]).
+//! [`super::joint_selectivity`] combines conditions on columns that are known to depend on each other.
 
 use catalog::{ColumnId, DescriptorId, TableDescriptor};
 use datum::Datum;
@@ -59,7 +60,9 @@ impl Planner<'_> {
 
     /// The distinct values of a base column and its fraction of NULLs, if they are known.
     pub(super) fn counted(&self, id: ColId) -> Option<(f64, f64)> {
-        let (table, column) = self.cols.get(id as usize)?.origin?;
+        let Some((table, column)) = self.cols.get(id as usize)?.origin else {
+            return self.objects.counted(id);
+        };
         if let Some(values) = super::catalog_estimates::schema_values(table, column) {
             return Some((values, 0.0));
         }

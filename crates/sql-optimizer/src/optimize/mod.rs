@@ -39,6 +39,7 @@ mod join_graph;
 mod join_method;
 mod join_order;
 mod join_size;
+mod joint_selectivity;
 mod key_ranges;
 mod lateral;
 mod lower;
@@ -65,6 +66,7 @@ mod sargs;
 mod scan_choice;
 mod searches;
 mod special_indexes;
+mod statistics_objects;
 mod subquery;
 mod subquery_bounds;
 mod subquery_conditions;
@@ -111,6 +113,7 @@ pub(crate) struct Planner<'a> {
     sampled: RefCell<Vec<(Expr, Option<f64>)>>,
     /// Results of [`Planner::counted`] for tables with partitions or children.
     counted_in_members: RefCell<HashMap<(catalog::DescriptorId, catalog::ColumnId), Option<(f64, f64)>>>,
+    objects: statistics_objects::StatisticsObjects,
     /// The statement writes or locks.
     writes: bool,
     /// See [`Planner::new_cte`].
@@ -176,6 +179,9 @@ impl Planner<'_> {
     fn count_uses(&mut self, rel: &Rel) {
         if let Rel::Scan { table, skips_locked: true, .. } = rel {
             self.queues.insert(table.id);
+        }
+        if let Rel::Scan { table, cols, .. } = rel {
+            self.add_statistics_objects(table, cols);
         }
         self.has_barriers |= matches!(rel, Rel::Barrier { .. });
         self.locks_rows |= matches!(rel, Rel::LockRows { .. });
@@ -281,6 +287,7 @@ fn apply_rules(
         cte_estimates: Vec::new(),
         sampled: RefCell::default(),
         counted_in_members: RefCell::default(),
+        objects: statistics_objects::StatisticsObjects::default(),
         writes,
         next_cte: 0,
         has_barriers: false,

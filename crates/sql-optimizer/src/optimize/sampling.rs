@@ -73,7 +73,7 @@ impl Planner<'_> {
 }
 
 /// Whether a node of an expression takes little time and memory for any short value. Planning cannot be cancelled.
-fn is_quick(part: &Expr) -> bool {
+pub(super) fn is_quick(part: &Expr) -> bool {
     match part {
         Expr::Call { function, .. } | Expr::AnyAll { function, .. } => is_quick_function(function),
         Expr::Cast { to, .. } => to.typmod < 0,

@@ -374,7 +374,7 @@ fn worth_it(
     let each =
         planner.costs.run + ends.filter(|_| own.len() == keys.len()).map_or(keyed, |ends| ends.min(keyed));
     // The join can run the subquery too, and may do so before another join repeats the keys.
-    let distinct = outer.groups(read.iter().filter_map(|id| outer.column(*id)));
+    let distinct = planner.groups(&outer, read.iter().filter_map(|id| outer.column(*id)));
     let runs_less = has_join(input) && distinct * 4.0 < outer.rows && each < RUN_MAX && !planner.has_barriers;
     let whole = planner.costs.scan(stored_rows(planner, source), planner.rows(source));
     runs_less || whole + outer.rows < outer.rows * each

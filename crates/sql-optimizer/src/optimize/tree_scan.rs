@@ -34,7 +34,9 @@ impl Planner<'_> {
                 let origin = Some((member.id, column.id));
                 self.cols.push(ColMeta { name: column.name.clone(), ty: column.ty, origin, fields: None });
             }
-            self.members.insert((*first, member.id), (start..self.cols.len() as ColId).collect());
+            let own: Vec<ColId> = (start..self.cols.len() as ColId).collect();
+            self.add_statistics_objects(&member, &own);
+            self.members.insert((*first, member.id), own);
             if self.special_indexes.iter().any(|known| known.table == member.id) {
                 continue;
             }

@@ -1,9 +1,9 @@
-//! Statements about operators, casts, event triggers, and the objects of text search.
+//! Statements about operators, casts, event triggers, statistics objects, and the objects of text search.
 
 use catalog::{AuxiliaryKind, CastMethod, TriggerMode};
 use datum::cast::CastContext;
 
-use super::{AlterAction, DeclaredType, Name, QName, RoutineName};
+use super::{AlterAction, DeclaredType, Expr, Name, QName, RoutineName, TableRef};
 
 /// A statement about an auxiliary object.
 #[derive(Clone, Debug)]
@@ -16,7 +16,7 @@ pub struct AuxiliaryStatement {
 #[derive(Clone, Debug)]
 pub struct AuxiliaryName {
     pub kind: AuxiliaryKind,
-    /// Empty for a cast. That of an operator ends with its symbol.
+    /// Empty for a cast, and in CREATE STATISTICS without a name. That of an operator ends with its symbol.
     pub name: QName,
     /// The operands of an operator, or the source and the target of a cast.
     pub types: Vec<DeclaredType>,
@@ -35,6 +35,12 @@ pub enum AuxiliaryAction {
         filters: Vec<(Name, Vec<String>)>,
         function: QName,
     },
+    CreateStatistics(Box<CreateStatistics>),
+    /// -1 stands for DEFAULT.
+    SetStatistics {
+        target: i64,
+        if_exists: bool,
+    },
     /// RENAME TO, SET SCHEMA, OWNER TO.
     Move(AlterAction),
     /// New options of an operator or a dictionary.
@@ -48,6 +54,22 @@ pub enum AuxiliaryAction {
         if_exists: bool,
         cascade: bool,
     },
+}
+
+/// CREATE STATISTICS.
+#[derive(Clone, Debug)]
+pub struct CreateStatistics {
+    pub if_not_exists: bool,
+    pub kinds: Vec<Name>,
+    pub keys: Vec<StatisticsKey>,
+    pub from: Vec<TableRef>,
+}
+
+/// An item after ON in CREATE STATISTICS.
+#[derive(Clone, Debug)]
+pub enum StatisticsKey {
+    Column(Name),
+    Expression(Expr),
 }
 
 /// ADD, ALTER and DROP MAPPING, with the names of dictionaries.
@@ -79,10 +101,13 @@ impl AuxiliaryStatement {
             AuxiliaryKind::EventTrigger => {
                 ["CREATE EVENT TRIGGER", "ALTER EVENT TRIGGER", "DROP EVENT TRIGGER"]
             }
+            AuxiliaryKind::Statistics => ["CREATE STATISTICS", "ALTER STATISTICS", "DROP STATISTICS"],
         };
         match self.action {
-            A::Create(_) | A::CreateCast(..) | A::CreateEventTrigger { .. } => create,
-            A::Move(_) | A::Set(_) | A::Mapping(..) | A::Enable(_) => alter,
+            A::Create(_) | A::CreateCast(..) | A::CreateEventTrigger { .. } | A::CreateStatistics(_) => {
+                create
+            }
+            A::Move(_) | A::Set(_) | A::Mapping(..) | A::Enable(_) | A::SetStatistics { .. } => alter,
             A::Comment(_) => "COMMENT",
             A::Drop { .. } => drop,
         }

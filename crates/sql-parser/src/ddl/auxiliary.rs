@@ -1,4 +1,4 @@
-//! CREATE, ALTER, DROP and COMMENT of operators, casts, event triggers, and the objects of text search.
+//! CREATE, ALTER, DROP and COMMENT of operators, casts, event triggers, statistics objects, and the objects of text search.
 
 use catalog::{AuxiliaryKind, CastMethod, TriggerMode};
 use datum::cast::CastContext;
@@ -10,7 +10,7 @@ use crate::keywords::K;
 use crate::lexer::Tok;
 use crate::parser::Parser;
 
-fn statement(object: AuxiliaryName, action: AuxiliaryAction) -> Result<Statement> {
+pub(super) fn statement(object: AuxiliaryName, action: AuxiliaryAction) -> Result<Statement> {
     Ok(Statement::Auxiliary(Box::new(AuxiliaryStatement { object, action })))
 }
 
@@ -21,6 +21,7 @@ impl Parser<'_> {
             (K::OPERATOR, K::CLASS | K::FAMILY, _) if !self.is_punct_at(2, b'.') => return None,
             (K::OPERATOR, ..) => (AuxiliaryKind::Operator, 1),
             (K::CAST, ..) => (AuxiliaryKind::Cast, 1),
+            (K::STATISTICS, ..) => (AuxiliaryKind::Statistics, 1),
             (K::EVENT, K::TRIGGER, _) => (AuxiliaryKind::EventTrigger, 2),
             (K::TEXT, K::SEARCH, K::CONFIGURATION) => (AuxiliaryKind::Configuration, 3),
             (K::TEXT, K::SEARCH, K::DICTIONARY) => (AuxiliaryKind::Dictionary, 3),
@@ -34,6 +35,9 @@ impl Parser<'_> {
         if kind == AuxiliaryKind::Operator {
             return self.create_operator();
         }
+        if kind == AuxiliaryKind::Statistics {
+            return self.create_statistics();
+        }
         let object = self.auxiliary_name(kind)?;
         let action = match kind {
             AuxiliaryKind::Cast => self.cast_definition()?,
@@ -44,8 +48,10 @@ impl Parser<'_> {
     }
 
     pub(super) fn alter_auxiliary(&mut self, kind: AuxiliaryKind) -> Result<Statement> {
+        let if_exists = kind == AuxiliaryKind::Statistics && self.if_exists();
         let object = self.auxiliary_name(kind)?;
         let action = match (kind, self.kw()) {
+            _ if if_exists => self.statistics_target(true)?,
             (AuxiliaryKind::Cast, _) | (AuxiliaryKind::Operator, K::RENAME) => return Err(self.error()),
             (_, K::RENAME | K::OWNER) => AuxiliaryAction::Move(self.simple_alter()?),
             (AuxiliaryKind::EventTrigger, _) => AuxiliaryAction::Enable(self.event_trigger_mode()?),
@@ -53,6 +59,7 @@ impl Parser<'_> {
                 AuxiliaryAction::Move(AlterAction::SetSchema(self.col_id()?))
             }
             (AuxiliaryKind::Configuration, _) => self.mapping_change()?,
+            (AuxiliaryKind::Statistics, _) => self.statistics_target(false)?,
             _ => {
                 if kind == AuxiliaryKind::Operator {
                     self.expect(K::SET)?;
@@ -82,7 +89,9 @@ impl Parser<'_> {
             AuxiliaryKind::Operator => self.operator_symbol()?,
             AuxiliaryKind::Cast => Vec::new(),
             AuxiliaryKind::EventTrigger => vec![self.col_id()?],
-            AuxiliaryKind::Configuration | AuxiliaryKind::Dictionary => self.qname()?,
+            AuxiliaryKind::Configuration | AuxiliaryKind::Dictionary | AuxiliaryKind::Statistics => {
+                self.qname()?
+            }
         };
         let mut types = Vec::new();
         if kind.is_implicit() {

@@ -51,7 +51,7 @@ impl Parser<'_> {
             }
             K::OWNED => return self.owned(false),
             K::RULE | K::FOREIGN | K::SERVER => return self.drop_absent(),
-            K::OPERATOR | K::STATISTICS | K::TABLESPACE | K::LANGUAGE | K::TEXT => {
+            K::OPERATOR | K::TABLESPACE | K::LANGUAGE | K::TEXT => {
                 return self.refuse("this kind of DROP");
             }
             _ => {

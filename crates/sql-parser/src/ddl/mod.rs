@@ -24,6 +24,7 @@ mod role;
 mod routine;
 mod schema;
 mod sequence;
+mod statistics;
 mod subscription;
 mod trigger;
 mod truncate;
@@ -109,7 +110,6 @@ impl Parser<'_> {
                 self.next();
                 self.create_policy()
             }
-            K::STATISTICS => self.refuse("CREATE STATISTICS"),
             K::TABLESPACE => self.refuse("CREATE TABLESPACE"),
             K::FOREIGN => self.refuse("CREATE FOREIGN TABLE"),
             K::SERVER => self.refuse("CREATE SERVER"),
@@ -240,7 +240,6 @@ impl Parser<'_> {
             | K::LANGUAGE
             | K::RULE
             | K::SERVER
-            | K::STATISTICS
             | K::TABLESPACE
             | K::TEXT
             | K::FOREIGN => self.refuse("this kind of ALTER"),

@@ -25,6 +25,8 @@ pub struct CreateTable {
     pub indexes: Vec<IndexSpec>,
     /// The tables of LIKE … INCLUDING COMMENTS. The comments on their columns are in `columns`.
     pub comments_from: Vec<Arc<TableDescriptor>>,
+    /// The tables of LIKE … INCLUDING STATISTICS.
+    pub statistics_from: Vec<Arc<TableDescriptor>>,
     /// INHERITS, PARTITION OF, PARTITION BY.
     pub inheritance: super::NewInheritance,
     /// WITH (…).

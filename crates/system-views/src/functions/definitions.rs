@@ -10,6 +10,7 @@ use sql::deparse::{self, quote_identifier};
 use super::names::system_type_name;
 use super::{CatalogCall, CatalogFunction, function, missing_relation, oid, optional, table_of_rule};
 use crate::definitions::relation_name;
+use crate::extended_statistics::StatisticsObject;
 use crate::procs::{Proc, proc_by_oid};
 use crate::{inheritance, routine_text};
 
@@ -29,6 +30,16 @@ pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     }),
     function("pg_get_partkeydef", pg_get_partkeydef),
     function("pg_get_ruledef", pg_get_ruledef),
+    function("pg_get_statisticsobjdef", |call| {
+        Ok(optional(StatisticsObject::find(call.catalog, call.id()).map(|it| it.statement(call.reader()))))
+    }),
+    function("pg_get_statisticsobjdef_columns", |call| {
+        Ok(optional(StatisticsObject::find(call.catalog, call.id()).map(|it| it.keys(call.reader()))))
+    }),
+    function("pg_get_statisticsobjdef_expressions", |call| {
+        Ok(StatisticsObject::find(call.catalog, call.id())
+            .map_or(Datum::Null, |it| it.expressions(call.reader())))
+    }),
     function("pg_get_triggerdef", pg_get_triggerdef),
     function("pg_get_viewdef", pg_get_viewdef),
     function("pg_partition_ancestors", |call| {

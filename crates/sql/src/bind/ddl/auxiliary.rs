@@ -1,4 +1,4 @@
-//! What the statements about operators, casts, event triggers and the objects of text search share.
+//! What the statements about operators, casts, event triggers, statistics objects and the objects of text search share.
 
 use std::sync::Arc;
 
@@ -15,7 +15,11 @@ use crate::statement::{AuxiliaryChange, CommentObject, Drop, DropObject, Stateme
 
 impl Binder<'_> {
     pub(crate) fn auxiliary_statement(&mut self, statement: &AuxiliaryStatement) -> Result<Statement> {
-        self.auxiliary_action(statement).map_err(without_position)
+        match &statement.action {
+            // An error in one of its expressions has a position.
+            AuxiliaryAction::CreateStatistics(_) => self.auxiliary_action(statement),
+            _ => self.auxiliary_action(statement).map_err(without_position),
+        }
     }
 
     fn auxiliary_action(&mut self, statement: &AuxiliaryStatement) -> Result<Statement> {
@@ -52,7 +56,23 @@ impl Binder<'_> {
                 };
                 return Ok(Statement::Drop(Box::new(drop)));
             }
-            A::Move(_) | A::Set(_) | A::Mapping(..) | A::Enable(_) => return self.alter_auxiliary(statement),
+            A::CreateStatistics(create) => return self.create_statistics(&name.name, create),
+            A::SetStatistics { if_exists: true, .. } if self.named_auxiliary(name).is_err_and(is_missing) => {
+                // All that is left is a notice, as of a DROP whose objects do not exist.
+                let skipped =
+                    vec![format!("statistics object \"{}\" does not exist, skipping", full(&name.name))];
+                let drop = Drop {
+                    objects: Vec::new(),
+                    if_exists: true,
+                    skipped,
+                    cascade: false,
+                    concurrently: false,
+                };
+                return Ok(Statement::Drop(Box::new(drop)));
+            }
+            A::Move(_) | A::Set(_) | A::Mapping(..) | A::Enable(_) | A::SetStatistics { .. } => {
+                return self.alter_auxiliary(statement);
+            }
         };
         self.ctx.session.require_version(Version::RELEASE_0_4, statement.tag())?;
         let schema = match name.kind {
@@ -70,13 +90,13 @@ impl Binder<'_> {
             owner: String::new(),
             definition,
         };
-        Ok(Statement::Auxiliary(Box::new(AuxiliaryChange { object, name_change: None, notices })))
+        Ok(Statement::Auxiliary(Box::new(AuxiliaryChange { notices, ..AuxiliaryChange::of(object) })))
     }
 
     fn alter_auxiliary(&mut self, statement: &AuxiliaryStatement) -> Result<Statement> {
         use AuxiliaryAction as A;
         let object = Arc::unwrap_or_clone(self.named_auxiliary(&statement.object)?);
-        let mut change = AuxiliaryChange { object, name_change: None, notices: Vec::new() };
+        let mut change = AuxiliaryChange::of(object);
         match (&statement.action, &mut change.object.definition) {
             (A::Move(action), _) => change.name_change = self.name_change(action)?,
             (A::Set(options), Auxiliary::Operator(operator)) => {
@@ -89,6 +109,13 @@ impl Binder<'_> {
                 change.notices = self.change_mapping(mapping, kinds, how)?;
             }
             (A::Enable(mode), Auxiliary::EventTrigger(trigger)) => trigger.mode = *mode,
+            (A::SetStatistics { target: target @ ..=-2, .. }, _) => {
+                let message = format!("statistics target {target} is too low");
+                return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
+            }
+            (A::SetStatistics { target, .. }, Auxiliary::Statistics(statistics)) => {
+                statistics.target = (*target >= 0).then(|| u32::try_from(*target).unwrap_or(u32::MAX));
+            }
             _ => return Err(Error::internal("ALTER does not fit the kind of its object")),
         }
         Ok(Statement::Auxiliary(Box::new(change)))
@@ -132,6 +159,10 @@ impl Binder<'_> {
             _ => Error::new(sqlstate::UNDEFINED_OBJECT, format!("{} \"{text}\" does not exist", kind.noun())),
         })
     }
+}
+
+fn is_missing(error: Error) -> bool {
+    matches!(error.code(), sqlstate::UNDEFINED_OBJECT | sqlstate::INVALID_SCHEMA_NAME)
 }
 
 /// The notice of DROP IF EXISTS, if the error says that something is missing.

@@ -73,6 +73,7 @@ impl Binder<'_> {
             constraints: Vec::new(),
             indexes: Vec::new(),
             comments_from: Vec::new(),
+            statistics_from: Vec::new(),
             inheritance: Default::default(),
             options: create.options.clone(),
         };
@@ -199,6 +200,7 @@ impl Binder<'_> {
             }));
         }
         out.comments_from.extend(wanted("comments").then(|| source.clone()));
+        out.statistics_from.extend(wanted("statistics").then(|| source.clone()));
         let table = out.name.name.clone();
         if wanted("constraints") {
             for check in &source.checks {

@@ -35,6 +35,7 @@ pub(crate) mod routine_names;
 mod routine_options;
 mod schema;
 mod sequence;
+mod statistics;
 mod temporal;
 mod text_search;
 mod trigger;

@@ -311,7 +311,7 @@ impl Binder<'_> {
 }
 
 /// Names the right clause in an error about a clause with the same rules.
-fn reworded(mut error: Error, words: &[(&str, &str)]) -> Error {
+pub(super) fn reworded(mut error: Error, words: &[(&str, &str)]) -> Error {
     let message = &mut error.fields_mut().message;
     for (old, new) in words {
         *message = message.replace(old, new);
