@@ -149,8 +149,9 @@ impl Binder<'_> {
             self.note_column_name(table, &def.name);
             known.push((def.name.text.clone(), ty));
         }
-        let (column, constraints) =
+        let (column, mut constraints) =
             self.column_spec(&table.name, def, known, Some(table), state.primary && !exists)?;
+        self.merge_equal_keys(&mut constraints);
         state.primary |=
             !exists && constraints.iter().any(|c| matches!(c.kind, ConstraintKind::PrimaryKey { .. }));
         Ok(AlterAction::AddColumn { column, constraints, if_not_exists })

@@ -124,6 +124,10 @@ impl Binder<'_> {
                 }
             }
         }
+        // The keys that LIKE has copied stay apart from the others.
+        if !create.elements.iter().any(|element| matches!(element, TableElement::Like(_))) {
+            self.merge_equal_keys(&mut out.constraints);
+        }
         if !inherited.columns.is_empty() {
             declare_not_null(&mut out);
         }

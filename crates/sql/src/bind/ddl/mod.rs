@@ -14,6 +14,7 @@ mod constraint;
 mod create_table;
 mod domain;
 mod drop;
+mod equal_keys;
 mod event_trigger;
 mod exclusion;
 mod grant;
