@@ -53,8 +53,34 @@ impl Parser<'_> {
         self.paren_list(Self::routine_parameter)
     }
 
+    /// An option may have a string in place of a name. It is one name, also if it has a dot.
+    fn name_in_string(&mut self) -> Result<QName> {
+        let pos = self.pos();
+        Ok(vec![Name { text: self.string()?.into(), pos }])
+    }
+
+    fn support_type(&mut self) -> Result<DeclaredType> {
+        if !self.is_string() {
+            return self.declared_type();
+        }
+        let pos = self.pos();
+        let name = TypeName {
+            name: self.name_in_string()?,
+            modifiers: Vec::new(),
+            interval_fields: -1,
+            array: false,
+            setof: false,
+            collation: None,
+            pos,
+        };
+        Ok(DeclaredType { name, of_column: false })
+    }
+
     /// Types may follow the name. As in PostgreSQL, those of the aggregate decide which function is meant.
     fn support_function(&mut self) -> Result<QName> {
+        if self.is_string() {
+            return self.name_in_string();
+        }
         let name = self.qname()?;
         if self.is_punct(b'(') {
             self.paren_list(Self::type_name)?;
@@ -68,7 +94,7 @@ impl Parser<'_> {
         match name.text.as_str() {
             "sfunc" | "sfunc1" => create.transition = Some(self.support_function()?),
             "finalfunc" => create.finish = Some(self.support_function()?),
-            "stype" | "stype1" => create.state = Some(self.declared_type()?),
+            "stype" | "stype1" => create.state = Some(self.support_type()?),
             "initcond" | "initcond1" => create.initial = Some(self.option_value()?),
             "finalfunc_extra" => {
                 create.finish_extra = !has_value || catalog::option_flag(&self.option_value()?) == Some(true)
@@ -80,7 +106,7 @@ impl Parser<'_> {
                     false => vec![RoutineParameter {
                         mode: None,
                         name: None,
-                        ty: self.declared_type()?,
+                        ty: self.support_type()?,
                         default: None,
                     }],
                 });

@@ -1,4 +1,4 @@
-//! CREATE, ALTER, DROP and COMMENT ON EXTENSION. Each function begins after the word EXTENSION.
+//! CREATE, ALTER, DROP and COMMENT ON EXTENSION. Their functions begin after the word EXTENSION.
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -34,6 +34,19 @@ impl Parser<'_> {
                 return Err(Error::new(sqlstate::SYNTAX_ERROR, "conflicting or redundant options").at(at));
             }
         }
+    }
+
+    /// From TRUSTED, PROCEDURAL or LANGUAGE on. Without a handler, this is the old way to create an extension.
+    pub(super) fn create_language(&mut self, or_replace: bool) -> Result<Statement> {
+        self.eat(K::TRUSTED);
+        self.eat(K::PROCEDURAL);
+        self.expect(K::LANGUAGE)?;
+        let name = self.plain_id()?;
+        if self.is(K::HANDLER) {
+            return self.refuse("CREATE LANGUAGE with a handler");
+        }
+        let create = ExtensionChange::Create { name, if_not_exists: or_replace, schema: None, version: None };
+        Ok(Statement::Extension(create))
     }
 
     pub(super) fn alter_extension(&mut self) -> Result<Statement> {

@@ -58,6 +58,7 @@ impl Parser<'_> {
             K::TRIGGER | K::CONSTRAINT => self.create_trigger(or_replace),
             K::RULE => self.refuse("CREATE RULE"),
             K::AGGREGATE => self.create_aggregate(or_replace),
+            K::LANGUAGE | K::TRUSTED | K::PROCEDURAL => self.create_language(or_replace),
             _ if or_replace => Err(self.error()),
             K::TABLE => {
                 self.next();
@@ -113,7 +114,6 @@ impl Parser<'_> {
             K::TABLESPACE => self.refuse("CREATE TABLESPACE"),
             K::FOREIGN => self.refuse("CREATE FOREIGN TABLE"),
             K::SERVER => self.refuse("CREATE SERVER"),
-            K::LANGUAGE | K::TRUSTED | K::PROCEDURAL => self.refuse("CREATE LANGUAGE"),
             K::TEXT => self.refuse("CREATE TEXT SEARCH PARSER or TEMPLATE"),
             K::CONVERSION | K::DEFAULT => self.refuse("CREATE CONVERSION"),
             K::ACCESS => self.refuse("CREATE ACCESS METHOD"),
