@@ -3,7 +3,7 @@
 import pathlib
 from collections.abc import Callable
 
-from applications import busy, editors, embeddings, libraries, pipelines, servers, services
+from applications import busy, editors, embeddings, frameworks, libraries, operations, pipelines, servers, services
 from applications.install import CondaForge, Debian, Npm, PyPI, Source, install
 from applications.run import Run
 from applications.site import Site
@@ -39,6 +39,11 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "tryton": (PyPI(["trytond==8.2.1", "trytond-party==8.2.0", "proteus==8.2.0", "psycopg[binary,pool]==3.3.9"]), services.tryton),
     "strapi": (Npm(["@strapi/strapi@5.61.0", "@strapi/plugin-users-permissions@5.61.0", PG], node=24), editors.strapi),
     "duckdb": (PyPI(["duckdb==1.5.5", "duckdb-extension-postgres-scanner==1.5.5"]), editors.duckdb),
+    "active-record": (Debian(["ruby-activerecord", "ruby-delayed-job-active-record", "ruby-pg"]), frameworks.active_record),
+    "laravel": (Debian(["php-laravel-framework", "php-doctrine-dbal", "php-cli", "php-pgsql"]), frameworks.laravel),
+    "sqitch": (Debian(["sqitch", "libdbd-pg-perl"]), frameworks.sqitch),
+    "request-tracker": (Debian(["request-tracker5", "rt5-db-postgresql"]), operations.request_tracker),
+    "zabbix": (Debian(["zabbix-server-pgsql", "zabbix-frontend-php", "php-cli", "php-pgsql"]), operations.zabbix),
     "dbt": (PyPI(["dbt-core==1.11.17", "dbt-postgres==1.11.0"]), busy.dbt),
     "pgloader": (Debian(["pgloader"]), busy.pgloader),
     "mediawiki": (Debian(["mediawiki", "php-cli", "php-pgsql"]), busy.mediawiki),
