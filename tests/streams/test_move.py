@@ -21,7 +21,7 @@ SHOP = ORDERS + r"""
     GRANT ALL ON orders TO readers; REVOKE TRUNCATE ON orders FROM readers; REVOKE TEMPORARY ON DATABASE shop FROM PUBLIC;
     ALTER DATABASE shop SET work_mem = '8MB'; ALTER ROLE ann IN DATABASE shop SET lock_timeout = '3s'; COMMENT ON DATABASE shop IS 'ours';
     ALTER TABLE orders ADD CONSTRAINT positive CHECK (n > 0) NOT VALID; COMMENT ON CONSTRAINT positive ON orders IS 'from now on';
-    CREATE STATISTICS pairs ON id, n FROM orders;
+    CREATE STATISTICS pairs ON id, n FROM orders; CREATE STATISTICS refused ON id, (n * random()) FROM orders;
     CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE SCHEMA "Odd ' one";
     CREATE TABLE "Odd ' one"."a;b" (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, "select" text, at timestamptz, span interval, f float8,
         b bytea, j jsonb, m mood[], about regclass, c citext, h hstore, padded char(4), price money, r tstzrange, ip inet, x xml,
@@ -95,7 +95,8 @@ def test_all_parts_of_a_database_move_in_and_back(start_postgres, three_nodes, v
     move = Move(postgres, three_nodes, "TEMPLATE template0 " + ("LOCALE_PROVIDER builtin BUILTIN_LOCALE 'C.UTF-8'" if version == 18 else "ENCODING LATIN1"))
     move.source.run(SHOP + (OF_VERSION_18 if version == 18 else ""))
     warnings = move.run("check")
-    assert all(text in warnings for text in ("public.log has no key", "public.cache is unlogged", "large objects", "CREATE STATISTICS"))
+    assert all(text in warnings for text in ("public.log has no key", "public.cache is unlogged", "large objects", "public.refused"))
+    assert "public.pairs" not in warnings
     move.run("start")
     move.source.run(WRITES)
     move.run("start")

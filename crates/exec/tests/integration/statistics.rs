@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use base::version::{ClusterVersion, Version};
+use exec::{Node, NodeParts};
+
 use crate::support::{Client, World};
 
 /// 40,000 rows, of which the sample has three quarters. Nearly all are done, and every fifth has no owner.
@@ -141,4 +144,69 @@ async fn analyze_does_not_conflict_with_writes_to_the_table() {
     writer.rows("DELETE FROM jobs WHERE id = 1").await;
     client.rows("COMMIT").await;
     assert_eq!(estimate(&mut client, "true").await, 50.0);
+}
+
+#[tokio::test]
+async fn a_statistics_object_is_collected_in_the_background_and_reaches_the_plans_of_other_nodes() {
+    let world = World::new().await;
+    let other = world.gateway(2, 1).await;
+    let (mut client, mut remote) = (world.client().await, world.client_of(&other).await);
+    let table = "CREATE TYPE state AS ENUM ('new', 'done');
+        CREATE TABLE jobs (id int PRIMARY KEY, state state, owner varchar(9));
+        CREATE STATISTICS pairs ON state, upper(owner) FROM jobs;
+        INSERT INTO jobs SELECT i, CASE WHEN i % 10 = 0 THEN 'new' ELSE 'done' END::state, 'u' || i % 10
+            FROM generate_series(1, 1500) i";
+    client.rows(table).await;
+    let condition = "state = 'new' AND upper(owner) = 'U0'";
+    remote.rows(&format!("PREPARE some_jobs AS SELECT * FROM jobs WHERE {condition}")).await;
+    let is_exact = async |client: &mut Client| {
+        let plan = client.rows("EXPLAIN EXECUTE some_jobs").await[0][0].clone().unwrap();
+        plan.contains("rows=150 ")
+    };
+    assert!(!is_exact(&mut remote).await);
+    world.advance(Duration::from_secs(1));
+    world.node.analyze_changed_tables().await.unwrap();
+    assert_eq!(estimate(&mut client, condition).await, 150.0);
+    other.analyze_changed_tables().await.unwrap();
+    assert!(is_exact(&mut remote).await);
+    let shown = "SELECT most_common_vals[1:2]::text FROM pg_stats_ext";
+    assert_eq!(remote.one(shown).await, "{{new,U0},{done,U1}}");
+    remote.rows("DROP STATISTICS pairs").await;
+    assert!(!is_exact(&mut remote).await);
+}
+
+#[tokio::test]
+async fn a_large_partition_counts_for_more_than_its_sample() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    // A sample of rows of this width has about 1,000 of them: a third of one partition, and all of the other.
+    let padding: String = (0..296).map(|at| format!(", c{at} int")).collect();
+    let tables = format!(
+        "CREATE TABLE jobs (a int, b int{padding}) PARTITION BY LIST (a);
+        CREATE TABLE large PARTITION OF jobs FOR VALUES IN (0); CREATE TABLE small PARTITION OF jobs DEFAULT;
+        CREATE STATISTICS ON a, b FROM jobs;
+        INSERT INTO jobs SELECT i / 3000, i / 3000 FROM generate_series(0, 3599) i"
+    );
+    client.rows(&tables).await;
+    client.rows("ANALYZE jobs").await;
+    let share: f64 = client.one("SELECT most_common_freqs[1] FROM pg_stats_ext").await.parse().unwrap();
+    assert!((0.78..0.88).contains(&share), "{share} for 5 of 6 rows");
+}
+
+#[tokio::test]
+async fn a_statistics_object_needs_cluster_version_8() {
+    let world = World::new().await;
+    let node = &world.node;
+    let old = Node::new(NodeParts {
+        coordinator: node.coordinator.clone(),
+        ranges: node.ranges.clone(),
+        env: node.env.clone(),
+        memory: node.memory.clone(),
+        metrics: base::metrics::Registry::default(),
+        config: node.config.clone(),
+        version: ClusterVersion::new(Version::RELEASE_0_4),
+    });
+    let mut client = world.client_of(&old).await;
+    client.rows("CREATE TABLE jobs (a int, b int); CREATE TABLE copied (LIKE jobs INCLUDING ALL)").await;
+    assert_eq!(client.code("CREATE STATISTICS ON a, b FROM jobs").await, "55000");
 }

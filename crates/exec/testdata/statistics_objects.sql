@@ -1,0 +1,133 @@
+-- CREATE STATISTICS and its relatives, recorded from PostgreSQL 18. `statistics_estimates.sql` shows their effect.
+CREATE TYPE mood AS ENUM ('sad', 'glad');
+CREATE TABLE t (a int, b int, c text, j json, m mood);
+CREATE VIEW v AS SELECT 1 AS a, 2 AS b;
+CREATE SEQUENCE counter;
+CREATE VIEW defined AS SELECT pg_get_statisticsobjdef(oid) AS definition FROM pg_statistic_ext ORDER BY stxname;
+-- What is refused.
+CREATE STATISTICS s ON a FROM t;
+CREATE STATISTICS s ON (a) FROM t;
+CREATE STATISTICS s (mcv) ON (a + 1) FROM t;
+CREATE STATISTICS s (histogram) ON a, b FROM t;
+CREATE STATISTICS s ON a, b, a FROM t;
+CREATE STATISTICS s ON (a + 1), (a + 1) FROM t;
+CREATE STATISTICS s ON a, x FROM t;
+CREATE STATISTICS s ON a, (x + 1) FROM t;
+CREATE STATISTICS s ON a, ctid FROM t;
+CREATE STATISTICS s ON a, j FROM t;
+CREATE STATISTICS s ON a, (j -> 'x') FROM t;
+CREATE STATISTICS s ON a, a, a, a, a, a, a, a, a FROM t;
+CREATE STATISTICS s ON a, (sum(b)) FROM t;
+CREATE STATISTICS s ON a, ((SELECT 1)) FROM t;
+CREATE STATISTICS s ON a + 1, b FROM t;
+CREATE STATISTICS s ON a, b FROM missing;
+CREATE STATISTICS s ON a, b FROM v;
+CREATE STATISTICS s ON a, b FROM counter;
+CREATE STATISTICS s ON a, b FROM t, v;
+CREATE STATISTICS s ON a, b FROM (SELECT 1) x;
+CREATE STATISTICS s ON relname, relkind FROM pg_class;
+CREATE STATISTICS IF NOT EXISTS ON a, b FROM t;
+-- Names and definitions.
+CREATE STATISTICS ON b, a FROM t;
+CREATE STATISTICS ON b, a FROM t;
+CREATE STATISTICS (mcv, ndistinct) ON (a + 1), lower(c), b FROM t;
+CREATE STATISTICS s ON (m = 'glad') FROM t;
+CREATE STATISTICS s ON a, b FROM t;
+CREATE STATISTICS IF NOT EXISTS s ON a, b FROM t;
+TABLE defined;
+SELECT stxname, stxrelid::regclass, stxkeys, stxkind, pg_get_statisticsobjdef_columns(oid) AS columns,
+    pg_get_statisticsobjdef_expressions(oid) AS expressions FROM pg_statistic_ext ORDER BY 1;
+SELECT pg_describe_object(classid, objid, 0) AS object, pg_describe_object(refclassid, refobjid, refobjsubid) AS needs, deptype
+    FROM pg_depend WHERE classid = 'pg_statistic_ext'::regclass AND objid = (SELECT oid FROM pg_statistic_ext WHERE stxname = 's') ORDER BY 2;
+-- ALTER, COMMENT and DROP.
+CREATE SCHEMA other;
+ALTER STATISTICS s RENAME TO t_b_a_stat;
+ALTER STATISTICS t_b_a_stat1 RENAME TO pair;
+ALTER STATISTICS pair SET STATISTICS -2;
+ALTER STATISTICS pair SET STATISTICS 20000;
+COMMENT ON STATISTICS pair IS 'two columns';
+ALTER STATISTICS pair SET SCHEMA other;
+SELECT stxnamespace::regnamespace, stxstattarget, obj_description(oid, 'pg_statistic_ext'), pg_statistics_obj_is_visible(oid)
+    FROM pg_statistic_ext WHERE stxname = 'pair';
+ALTER STATISTICS other.pair SET STATISTICS DEFAULT;
+SELECT count(*) FROM pg_statistic_ext WHERE stxstattarget >= 0;
+ALTER STATISTICS pair SET STATISTICS 1;
+ALTER STATISTICS IF EXISTS pair SET STATISTICS 1;
+DROP STATISTICS pair;
+DROP STATISTICS IF EXISTS pair, nowhere.pair, t_b_a_stat;
+BEGIN;
+DROP STATISTICS s, other.pair;
+CREATE STATISTICS later ON a, c FROM t;
+ROLLBACK;
+TABLE defined;
+-- LIKE.
+CREATE TABLE copied (first int, LIKE t INCLUDING ALL);
+CREATE TABLE plain (LIKE t INCLUDING ALL EXCLUDING STATISTICS);
+SELECT stxname, stxkeys, obj_description(oid, 'pg_statistic_ext') FROM pg_statistic_ext WHERE stxrelid <> 't'::regclass ORDER BY 1;
+DROP TABLE copied, plain;
+-- An object follows its columns and types.
+ALTER TABLE t RENAME a TO first;
+ALTER TABLE t ALTER first TYPE bigint;
+ALTER TABLE t ALTER c TYPE int USING 1;
+ALTER TYPE mood RENAME VALUE 'glad' TO 'happy';
+ALTER TYPE mood RENAME TO feeling;
+ALTER TABLE t RENAME TO u;
+TABLE defined;
+DROP SCHEMA other;
+DROP SCHEMA other CASCADE;
+ALTER TABLE u DROP c;
+TABLE defined;
+DROP TABLE u;
+CREATE TABLE u (a text, b int);
+CREATE STATISTICS typed ON (a::feeling), b FROM u;
+DROP TYPE feeling;
+DROP TYPE feeling CASCADE;
+CREATE SCHEMA other;
+CREATE TABLE other.inside (a int, b int);
+CREATE STATISTICS ON a, b FROM other.inside;
+CREATE STATISTICS outside ON a, b FROM other.inside;
+DROP SCHEMA other CASCADE;
+CREATE TEMP TABLE scratch (a int, b int);
+CREATE STATISTICS ON a, b FROM scratch;
+DISCARD TEMP;
+TABLE defined;
+-- What ANALYZE finds.
+CREATE TABLE d (a int, b text);
+INSERT INTO d SELECT i % 4, CASE WHEN i % 2 = 0 THEN 'x' END FROM generate_series(1, 80) i;
+CREATE STATISTICS found ON a, b, (a / 2) FROM d;
+SELECT count(*) FROM pg_stats_ext;
+ANALYZE d;
+SELECT tablename, statistics_name, attnames, exprs, kinds, inherited, n_distinct, dependencies FROM pg_stats_ext;
+SELECT most_common_vals, most_common_val_nulls, most_common_freqs, most_common_base_freqs FROM pg_stats_ext;
+SELECT expr, null_frac, avg_width, n_distinct, most_common_vals, most_common_freqs FROM pg_stats_ext_exprs;
+CREATE TABLE parted (a int, b int) PARTITION BY LIST (a);
+CREATE TABLE parted_0 PARTITION OF parted FOR VALUES IN (0);
+CREATE TABLE parted_1 (b int, a int);
+ALTER TABLE parted ATTACH PARTITION parted_1 DEFAULT;
+INSERT INTO parted SELECT i % 2, i % 2 + 5 FROM generate_series(1, 80) i;
+CREATE STATISTICS ON a, b FROM parted;
+ANALYZE parted;
+SELECT tablename, inherited, n_distinct, most_common_vals, most_common_freqs FROM pg_stats_ext WHERE tablename LIKE 'parted%';
+DROP TABLE parted;
+-- Privileges. Only the owner of the table sees the findings, and not under a policy.
+CREATE ROLE statistician;
+GRANT CREATE ON SCHEMA public TO statistician;
+GRANT SELECT ON d TO statistician;
+SET ROLE statistician;
+CREATE STATISTICS own ON a, b FROM d;
+ALTER STATISTICS found RENAME TO own;
+DROP STATISTICS found;
+SELECT (SELECT count(*) FROM pg_statistic_ext) AS objects, (SELECT count(*) FROM pg_stats_ext) AS findings,
+    (SELECT count(*) FROM pg_stats_ext_exprs) AS expressions;
+RESET ROLE;
+ALTER TABLE d OWNER TO statistician;
+ALTER STATISTICS found OWNER TO statistician;
+SET ROLE statistician;
+SELECT statistics_owner FROM pg_stats_ext;
+ALTER TABLE d ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+SELECT statistics_owner FROM pg_stats_ext;
+RESET ROLE;
+ALTER TABLE d OWNER TO CURRENT_USER;
+DROP OWNED BY statistician;
+DROP ROLE statistician;
+SELECT (SELECT count(*) FROM pg_statistic_ext) AS objects, (SELECT count(*) FROM d) AS rows;
