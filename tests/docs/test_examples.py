@@ -16,6 +16,7 @@ PAGES = [
     "operate/cluster-settings.md",
     "sql/collations.md",
     "sql/event-triggers.md",
+    "sql/extended-statistics.md",
     "sql/joins.md",
     "sql/large-objects.md",
     "sql/locks.md",
