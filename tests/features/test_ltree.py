@@ -53,7 +53,7 @@ def test_a_dump_restores(database):
 
     psql(database, stdin=SCHEMA)
     first = dump()
-    for part in ("CREATE EXTENSION IF NOT EXISTS ltree WITH SCHEMA tools", "links tools.ltree[]", "OPERATOR(tools.<@)", "USING gist (path)"):
+    for part in ("CREATE EXTENSION IF NOT EXISTS ltree WITH SCHEMA tools", "links tools.ltree[]", "OPERATOR(tools.<@)", "tools.gist__ltree_ops (siglen='16')"):
         assert part in first, first
     psql(database, stdin="DROP TABLE nodes CASCADE; DROP EXTENSION ltree; DROP SCHEMA tools;\n" + first)
     assert dump() == first

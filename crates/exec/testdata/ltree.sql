@@ -77,6 +77,8 @@ CREATE TABLE spread_1 PARTITION OF spread FOR VALUES WITH (MODULUS 2, REMAINDER 
 INSERT INTO spread SELECT path FROM shelves;
 SELECT path FROM spread_0 ORDER BY path;
 CREATE INDEX ON shelves USING gin (path);
+CREATE INDEX ON shelves USING gist (path gist_ltree_ops (siglen = 5));
+CREATE INDEX ON goods USING gist (paths gist__ltree_ops (siglen = 2025));
 -- Triggers keep the paths of a tree whose rows name their parents.
 CREATE TABLE places (id int PRIMARY KEY, parent int REFERENCES places, path ltree NOT NULL DEFAULT '');
 CREATE INDEX ON places USING gist (path);
@@ -93,7 +95,7 @@ SELECT typname, typlen, typcategory, typinput, typreceive, typarray::regtype FRO
 SELECT oprname, count(*) FROM pg_operator WHERE 'ltree'::regtype IN (oprleft, oprright) OR 'ltree[]'::regtype IN (oprleft, oprright) GROUP BY oprname ORDER BY oprname;
 SELECT oid::regprocedure::text, prorettype::regtype, provolatile FROM pg_proc WHERE proname IN ('subpath', 'nlevel', 'ltq_regex') ORDER BY 1;
 SELECT opcname, amname, opcintype::regtype, opcdefault FROM pg_opclass JOIN pg_am a ON a.oid = opcmethod WHERE opcname LIKE '%ltree%' ORDER BY opcname;
-SELECT indexdef FROM pg_indexes WHERE indexname IN ('goods_tree', 'labels_hash') ORDER BY indexname;
+SELECT indexdef FROM pg_indexes WHERE indexname IN ('goods_tree', 'labels_hash', 'shelves_tree') ORDER BY indexname;
 -- The extension can move, and takes its columns along when it is dropped.
 CREATE SCHEMA trees;
 ALTER EXTENSION ltree SET SCHEMA trees;

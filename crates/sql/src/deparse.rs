@@ -204,6 +204,7 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
             index_key(table, key, style)
                 + &collate_clause(&index.method.collations, at, style)
                 + &class
+                + index.method.class_options(at)
                 + direction(key.desc, key.nulls_first)
         })
         .collect();
@@ -250,7 +251,8 @@ pub fn exclusion_constraint(table: &TableDescriptor, index: &IndexDescriptor, st
         let class = index.method.class(at);
         let (space, order) = (if class.is_empty() { "" } else { " " }, direction(key.desc, key.nulls_first));
         let collate = collate_clause(&index.method.collations, at, style);
-        format!("{}{collate}{space}{class}{order} WITH {symbol}", index_key(table, key, style))
+        let options = index.method.class_options(at);
+        format!("{}{collate}{space}{class}{options}{order} WITH {symbol}", index_key(table, key, style))
     });
     let mut out = format!("EXCLUDE USING {} ({})", index.method.shown(), keys.collect::<Vec<_>>().join(", "));
     if !index.include.is_empty() {

@@ -13,6 +13,7 @@ pub struct IndexMethod {
     /// What the index stores.
     pub entries: IndexEntries,
     /// The operator class of each key; empty text for the default class. The list is empty if all have the default.
+    /// A class of ltree can be followed by its [options](IndexMethod::class_options).
     pub classes: Vec<String>,
     /// The operator of each key, if the index belongs to an exclusion constraint.
     pub exclusion: Vec<String>,
@@ -186,7 +187,17 @@ impl IndexMethod {
 
     /// The operator class of a key; empty for the default.
     pub fn class(&self, key: usize) -> &str {
-        self.classes.get(key).map_or("", String::as_str)
+        self.class_and_options(key).0
+    }
+
+    /// What follows the class of a key in a definition, such as ` (siglen='16')`. It is only kept for dumps.
+    pub fn class_options(&self, key: usize) -> &str {
+        self.class_and_options(key).1
+    }
+
+    fn class_and_options(&self, key: usize) -> (&str, &str) {
+        let both = self.classes.get(key).map_or("", String::as_str);
+        both.split_at(both.find(" (").unwrap_or(both.len()))
     }
 
     /// The extension that has the operator class of a key of this type.

@@ -291,6 +291,8 @@ pub struct IndexElement {
     pub expr: Expr,
     /// Operator class.
     pub opclass: Option<QName>,
+    /// The options of the operator class.
+    pub options: Vec<(String, String)>,
     /// DESC
     pub desc: bool,
     /// NULLS FIRST

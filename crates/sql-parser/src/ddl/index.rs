@@ -65,14 +65,14 @@ impl Parser<'_> {
         if self.eat(K::COLLATE) {
             key = expr(ExprKind::Collate(Box::new(key), self.qname()?), pos);
         }
-        let mut opclass = None;
+        let (mut opclass, mut options) = (None, Vec::new());
         if matches!(self.peek().tok, Tok::Word | Tok::Quoted)
             && !matches!(self.kw(), K::ASC | K::DESC | K::NULLS)
             && self.kw().class() != Class::Reserved
         {
             opclass = Some(self.qname()?);
             if self.is_punct(b'(') {
-                self.relation_options()?;
+                options = self.relation_options()?;
             }
         }
         let desc = if self.eat(K::DESC) {
@@ -82,6 +82,6 @@ impl Parser<'_> {
             false
         };
         let nulls_first = self.nulls_order()?;
-        Ok(IndexElement { expr: key, opclass, desc, nulls_first })
+        Ok(IndexElement { expr: key, opclass, options, desc, nulls_first })
     }
 }

@@ -29,7 +29,8 @@ impl Binder<'_> {
         for (key, ty) in create.keys.iter().zip(types) {
             let written =
                 key.opclass.as_ref().and_then(|class| class.last()).map_or("", |class| class.text.as_str());
-            method.classes.push(self.operator_class(name, written, *ty)?.to_owned());
+            let class = self.operator_class(name, written, *ty)?;
+            method.classes.push(with_options(written, &key.options)?.unwrap_or_else(|| class.to_owned()));
         }
         if method.classes.iter().all(String::is_empty) {
             method.classes.clear();
@@ -126,6 +127,18 @@ impl Binder<'_> {
     }
 }
 
+/// A GiST class of ltree with its `siglen`, if that is given. The options of other classes are not stored.
+fn with_options(class: &str, options: &[(String, String)]) -> Result<Option<String>> {
+    if !matches!(class, "gist_ltree_ops" | "gist__ltree_ops") {
+        return Ok(None);
+    }
+    let Some((_, siglen)) = super::vector_index::parameters(class, options)?.pop() else { return Ok(None) };
+    if class == "gist_ltree_ops" && siglen.parse::<u32>().is_ok_and(|bytes| !bytes.is_multiple_of(4)) {
+        return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, "siglen value must be a multiple of 4"));
+    }
+    Ok(Some(format!("{class} (siglen='{siglen}')")))
+}
+
 /// What an index with another method than `btree` stores for keys of these types.
 fn entries(method: &IndexMethod, types: &[Type]) -> IndexEntries {
     let terms: Option<Vec<TermClass>> =
@@ -157,7 +170,7 @@ pub fn retype_index(
         // The names of BRIN's classes begin with their type.
         let is_for_old = || written.starts_with(&*old.pg_name()) && *new != Type::Varchar;
         classes.push(match old == new {
-            true => written.to_owned(),
+            true => written.to_owned() + method.class_options(at),
             false if name == "brin" && is_for_old() => return Err(not_accepted(written, *new)),
             false => alone(catalog, |binder| binder.operator_class(&name, written, *new))?.to_owned(),
         });

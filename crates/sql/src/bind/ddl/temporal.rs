@@ -48,7 +48,13 @@ impl Binder<'_> {
             let what = IndexKeySpecKind::Column(column.text.to_string());
             keys.push(IndexKeySpec { what, desc: false, nulls_first: false });
             let expr = ast::Expr { kind: ExprKind::Column(vec![column.clone()]), pos: column.pos };
-            elements.push(ast::IndexElement { expr, opclass: None, desc: false, nulls_first: None });
+            elements.push(ast::IndexElement {
+                expr,
+                opclass: None,
+                options: Vec::new(),
+                desc: false,
+                nulls_first: None,
+            });
         }
         method.collations = self.key_collations(table, known, &elements)?;
         let index = IndexSpec {

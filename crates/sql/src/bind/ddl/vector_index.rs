@@ -1,16 +1,21 @@
 //! The storage parameters of `USING hnsw` and `USING ivfflat`. These indexes store nothing, so the parameters are only
-//! checked and kept for dumps.
+//! checked and kept for dumps. So is the option `siglen` of the operator classes of ltree.
 
 use std::ops::RangeInclusive;
 
 use datum::Result;
 use datum::error::invalid;
 
-/// Each parameter with its method and the values that pgvector allows.
-const PARAMETERS: [(&str, &str, RangeInclusive<i64>); 3] =
-    [("hnsw", "m", 2..=100), ("hnsw", "ef_construction", 4..=1000), ("ivfflat", "lists", 1..=32_768)];
+/// Each parameter with its method or operator class, and the values that PostgreSQL allows.
+const PARAMETERS: [(&str, &str, RangeInclusive<i64>); 5] = [
+    ("hnsw", "m", 2..=100),
+    ("hnsw", "ef_construction", 4..=1000),
+    ("ivfflat", "lists", 1..=32_768),
+    ("gist_ltree_ops", "siglen", 4..=2024),
+    ("gist__ltree_ops", "siglen", 1..=2024),
+];
 
-/// The parameters of an index with this method, with their values as plain numbers.
+/// The parameters of this method or operator class, with their values as plain numbers.
 pub(super) fn parameters(method: &str, written: &[(String, String)]) -> Result<Vec<(String, String)>> {
     let mut checked: Vec<(String, String)> = Vec::new();
     for (name, value) in written {
