@@ -41,12 +41,7 @@ pub fn commutes(statement: &Statement, tx: &Tx) -> Commutes {
         S::CreateView(create) if create.or_replace => Commutes::Never,
         S::Drop(drop) if drop.concurrently => Commutes::WhileRunning,
         S::Drop(drop) if drop.objects.iter().all(is_plain_index) => Commutes::Always,
-        // It goes with the widening of a serial column.
-        S::AlterSequence { options, .. }
-            if *options == (SequenceOptions { ty: Some(Type::Int8), ..SequenceOptions::default() }) =>
-        {
-            Commutes::Always
-        }
+        S::AlterSequence { options, .. } if only_widens(options) => Commutes::Always,
         S::CreateIndex(_) | S::Reindex(_) | S::Comment { .. } | S::Analyze(_) => Commutes::Always,
         S::Auxiliary(change) if change.object.statistics().is_some() => Commutes::Always,
         // Other sessions cannot see a new object. For a routine that is replaced, see `has_changed_routine`.
@@ -73,6 +68,11 @@ pub fn commutes(statement: &Statement, tx: &Tx) -> Commutes {
         | S::Nothing(_) => Commutes::Always,
         _ => Commutes::Never,
     }
+}
+
+/// Whether an ALTER SEQUENCE only says `AS bigint`. That goes with the widening of a serial column.
+pub(super) fn only_widens(options: &SequenceOptions) -> bool {
+    *options == (SequenceOptions { ty: Some(Type::Int8), ..SequenceOptions::default() })
 }
 
 /// Whether the transaction has changed a routine that writers may call, as in a trigger. That takes no table lock, but

@@ -29,6 +29,7 @@ use sql::statement::*;
 
 use super::Ddl;
 use super::authorize::is_authorized;
+use super::commutation::only_widens;
 
 /// The locks on the relations that a statement names. A user who may not run it gets none, and so holds up nobody.
 pub fn named_locks(statement: &Statement, session: &StatementSession) -> Vec<(DescriptorId, Mode)> {
@@ -97,6 +98,10 @@ impl LockList<'_> {
             }
             // PostgreSQL keeps readers out without CONCURRENTLY. Here they can read the old rows.
             S::Refresh(refresh) if maintains(refresh.view.id) => self.one(refresh.view.id, Exclusive),
+            // The writers that a later build lets in must get their ids (S10).
+            S::AlterSequence { sequence, options } if only_widens(options) => {
+                self.one(sequence.id, ShareUpdateExclusive)
+            }
             S::AlterSequence { sequence, .. } => self.one(sequence.id, ShareRowExclusive),
             S::AlterSequenceName { sequence, .. } => self.one(sequence.id, AccessExclusive),
             S::Auxiliary(change) if change.is_creation() => {

@@ -6,6 +6,7 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use exec_state::sequence::{SequenceState, type_bounds};
+use exec_state::table_locks::Locker;
 use sql::statement::*;
 
 use super::Ddl;
@@ -163,6 +164,8 @@ impl Ddl<'_> {
         mut sequence: SequenceDescriptor,
         next: i64,
     ) -> Result<()> {
+        let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut self.tx };
+        Box::pin(locker.lock_sequence_to_restart(sequence.id)).await?;
         // During an upgrade, the nodes of the first release use the state under the id of the sequence.
         if self.node.version.is_active(base::version::Version::PLACEMENT) {
             self.discard(base::Span::point(catalog::keys::sequence(sequence.counter)));

@@ -9,6 +9,7 @@ use base::memory::Account;
 use datum::{Batch, Datum, Result};
 use exec_state::node::Node;
 use exec_state::state::{AsyncOperation, StatementSession};
+use exec_state::table_locks::Locker;
 use sql::explain::ReadCounts;
 use sql::plan::{ApplyKind, Plan, PlanKind};
 use sql_eval::EvalContext;
@@ -343,6 +344,11 @@ impl Cx<'_> {
             AsyncOperation::LargeObject => {
                 self.tx.open_objects.is_used = true;
                 crate::large_objects::call(self).await?;
+            }
+            AsyncOperation::LockSequence(id) => {
+                let shared = self.session().shared.clone();
+                let mut locker = Locker { node: self.node, shared: &shared, tx: self.tx.tx() };
+                Box::pin(locker.lock_sequence_to_use(id)).await?;
             }
             AsyncOperation::Message => super::messages::emit(self).await?,
             AsyncOperation::ExactlyOnce => super::exactly_once::call(self).await?,

@@ -39,6 +39,9 @@ impl StatementSession {
             AsyncOperation::Routine => {
                 Err(datum::Error::unsupported("a user-defined function in this place"))
             }
+            AsyncOperation::LockSequence(_) => {
+                Err(datum::Error::unsupported("a wait for a sequence in this place"))
+            }
             AsyncOperation::LargeObject => Err(datum::Error::unsupported("a large object in this place")),
             AsyncOperation::Message => Err(datum::Error::unsupported("a message in this place")),
             AsyncOperation::ExactlyOnce => {

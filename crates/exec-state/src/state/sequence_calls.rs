@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::Timestamp;
 use base::version::Version;
 use catalog::access::Privileges;
 use catalog::{DescriptorId, SequenceDescriptor};
@@ -9,6 +10,7 @@ use datum::Result;
 use datum::volatility::Volatility;
 use proto::BoxFuture;
 use sql_eval::Expr;
+use table_locks::{Mode, Noted};
 use txn::TxnOptions;
 
 use super::{StatementSession, transaction};
@@ -31,6 +33,16 @@ const INDEPENDENT: [&str; 9] = [
 const DEPTH_MAX: u32 = 8;
 
 impl StatementSession {
+    /// SQ8: takes the lock that keeps a restart out until the transaction ends. Returns false if that needs a wait.
+    pub(super) fn try_lock_sequence(&self, sequence: &SequenceDescriptor) -> bool {
+        let needs_lock = (sequence.is_ordered || self.catalog.compatibility.is_18())
+            && self.takes_locks
+            && !self.is_dry_run
+            && Some(sequence.schema) != self.catalog.temporary;
+        let locks = [(sequence.id.0, Mode::RowExclusive)];
+        !needs_lock || self.shared.table_locks.note(&locks, Timestamp::ZERO) != Noted::Blocked
+    }
+
     /// The next value that this statement can have without waiting.
     pub(super) fn draw(&self, seen: &Arc<SequenceDescriptor>) -> Option<i64> {
         if let Some(mut taken) = self.ordered_values.if_used()
@@ -93,6 +105,7 @@ impl StatementSession {
                     && self.check_writable("nextval()", id).is_ok()
                     && (sql::is_identity_nextval(function)
                         || self.rights.require(id, Privileges::USAGE | Privileges::UPDATE).is_ok())
+                    && self.seen_sequence(id).is_ok_and(|it| self.try_lock_sequence(it))
                 {
                     calls.push((id, 1));
                 }

@@ -49,6 +49,8 @@ pub struct OpenPortal {
 pub enum AsyncOperation {
     /// More values of a sequence.
     Next(DescriptorId),
+    /// The lock on a sequence that another transaction is changing.
+    LockSequence(DescriptorId),
     /// A change of a sequence's state: setval.
     Set(DescriptorId, i64, bool),
     /// The state of a sequence.
@@ -108,6 +110,8 @@ pub struct StatementSession {
     pub has_written: bool,
     /// The read timestamp of the transaction, if there is one.
     pub snapshot: Option<Arc<crate::kv::SharedSnapshot>>,
+    /// It runs in a transaction that takes table locks.
+    pub takes_locks: bool,
     /// The catalog without the changes of the transaction, if it has any.
     pub committed_catalog: Option<Arc<catalog::Snapshot>>,
     /// The values of ordered sequences that it has taken for calls that are about to run.
@@ -167,6 +171,7 @@ impl StatementSession {
             shares_snapshot: false,
             has_written: false,
             snapshot: None,
+            takes_locks: false,
             committed_catalog: None,
             ordered_values: SeldomUsed::default(),
             only_reads: false,
@@ -218,6 +223,8 @@ impl StatementSession {
         self.shares_snapshot = other.shares_snapshot;
         self.has_written = other.has_written;
         self.snapshot.clone_from(&other.snapshot);
+        self.takes_locks = other.takes_locks;
+        self.committed_catalog.clone_from(&other.committed_catalog);
     }
 
     /// The context for binding statements and expressions. `params`: the parameter types that are known.
@@ -354,6 +361,9 @@ impl StatementSession {
                 None => crate::sequence::undefined(id),
             });
         };
+        if !self.try_lock_sequence(sequence) {
+            return Err(self.wait_for(AsyncOperation::LockSequence(id)));
+        }
         let Some(value) = self.recorded.next(sequence.counter, || self.draw(sequence)) else {
             return Err(self.wait_for(AsyncOperation::Next(id)));
         };
@@ -378,6 +388,9 @@ impl StatementSession {
         let Some(sequence) = self.catalog.snapshot.sequence_by_id(id) else {
             return Err(crate::sequence::undefined(id));
         };
+        if !self.try_lock_sequence(sequence) {
+            return Err(self.wait_for(AsyncOperation::LockSequence(id)));
+        }
         if value < sequence.min || value > sequence.max {
             return Err(Error::new(
                 sqlstate::NUMERIC_VALUE_OUT_OF_RANGE,

@@ -5,12 +5,14 @@
 //! |---|---|
 //! | `statement.rs` | the weak locks that a statement needs |
 //! | `late.rs` | those that it takes while it runs |
+//! | `sequences.rs` | the locks of nextval, setval and a restart |
 //! | `barriers.rs` | barriers in the database |
 //! | `kept_snapshot.rs` | what differs under snapshot isolation |
 
 mod barriers;
 mod kept_snapshot;
 mod late;
+mod sequences;
 mod statement;
 
 use std::sync::Arc;

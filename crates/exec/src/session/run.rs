@@ -678,6 +678,7 @@ impl Session {
                 .as_ref()
                 .is_some_and(|tx| tx.is_as_of() || tx.has_only_read() && tx.savepoints.is_empty());
         session.snapshot = self.tx.as_ref().map(|tx| tx.snapshot.clone());
+        session.takes_locks = self.tx.as_ref().is_some_and(|tx| !tx.is_detached && !tx.is_as_of());
         session.committed_catalog = self.tx.as_ref().and_then(|tx| tx.catalog_below_changes());
         Arc::new(session)
     }

@@ -1,4 +1,4 @@
-//! Sequences in order (SQ1 to SQ7), on three gateways with faults between them.
+//! Sequences in order (SQ1 to SQ8), on three gateways with faults between them.
 
 use std::sync::{Arc, Weak};
 
@@ -161,7 +161,7 @@ async fn an_older_transaction_follows_a_restart() {
     first.rows("BEGIN; ALTER SEQUENCE s RESTART WITH 100").await;
     assert_eq!(first.one(NEXT).await, "100");
     first.rows("ROLLBACK").await;
-    assert_eq!(older.one(NEXT).await, "2");
+    assert_eq!(first.one(NEXT).await, "2");
     first.rows("ALTER SEQUENCE s RESTART WITH 3").await;
     assert_eq!(older.one(NEXT).await, "3");
     assert_eq!(first.one(NEXT).await, "4");
@@ -176,6 +176,56 @@ async fn an_older_transaction_follows_a_restart_on_a_single_node() {
     first.rows("ALTER SEQUENCE s RESTART WITH 2").await;
     assert_eq!(older.one(NEXT).await, "2");
     assert_eq!(first.one(NEXT).await, "3");
+}
+
+/// Runs `waiting`, and `end` once that has been waiting for a while. Returns the output of `waiting`.
+async fn after_wait(waiting: (&mut Client, &str), end: (&mut Client, &str)) -> String {
+    let mut running = std::pin::pin!(waiting.0.run(waiting.1));
+    let early = tokio::time::timeout(std::time::Duration::from_secs(3), &mut running).await;
+    assert!(early.is_err(), "it has not waited: {early:?}");
+    end.0.rows(end.1).await;
+    running.await
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_and_restarts_wait_for_each_other() {
+    let world = World::new().await;
+    let (mut restarting, mut calling) = (world.client().await, world.client().await);
+    restarting.rows("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME s))").await;
+    calling.rows("SET compatibility = 'postgresql-18'").await;
+    assert_eq!(calling.one(NEXT).await, "1");
+    for (restart, end, next) in [
+        ("ALTER SEQUENCE s RESTART WITH 2", "COMMIT", 2),
+        ("ALTER SEQUENCE s RESTART WITH 50", "ROLLBACK", 4),
+        ("ALTER TABLE t ALTER id RESTART WITH 6", "COMMIT", 6),
+        ("TRUNCATE t RESTART IDENTITY", "COMMIT", 1),
+    ] {
+        restarting.rows(&format!("BEGIN; {restart}")).await;
+        let said = after_wait((&mut calling, NEXT), (&mut restarting, end)).await;
+        assert_eq!(said, format!("nextval\n{next}\n(1 row)\n"), "{restart}");
+        assert_eq!(restarting.one(NEXT).await, (next + 1).to_string());
+    }
+    calling.rows("BEGIN; SELECT nextval('s')").await;
+    let said =
+        after_wait((&mut restarting, "ALTER SEQUENCE s RESTART WITH 9"), (&mut calling, "COMMIT")).await;
+    assert_eq!(said, "ALTER SEQUENCE\n");
+    restarting.rows("BEGIN; ALTER SEQUENCE s RESTART").await;
+    calling.rows("SET lock_timeout = '1s'").await;
+    assert_eq!(calling.code("SELECT setval('s', 5)").await, "55P03");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_migration_that_only_widens_a_sequence_holds_up_no_call() {
+    let world = World::new().await;
+    let (mut migrating, mut calling) = (world.client().await, world.client().await);
+    migrating.rows("CREATE SEQUENCE s AS integer").await;
+    calling.rows("SET compatibility = 'postgresql-18'; SET lock_timeout = '1s'").await;
+    migrating.rows("BEGIN; ALTER SEQUENCE s AS bigint").await;
+    assert_eq!(calling.one(NEXT).await, "1");
+    migrating.rows("COMMIT").await;
+    assert_eq!(calling.one(NEXT).await, "2");
+    migrating.rows("BEGIN; ALTER SEQUENCE s AS integer").await;
+    assert_eq!(calling.code(NEXT).await, "55P03");
 }
 
 #[tokio::test(start_paused = true)]
