@@ -28,7 +28,8 @@ pub fn expression(expr: &Expr, names: Names<'_>) -> String {
     out
 }
 
-/// The same for a text that is not stored: it has the names of users' functions in place of their ids.
+/// The same for a text that is not stored: it has the names of users' functions in place of their ids, and does not
+/// name the extension of a function or an operator.
 pub fn explained(expr: &Expr, names: Names<'_>) -> String {
     let mut text = expression(expr, names);
     expr.walk(&mut |part| {
@@ -36,6 +37,14 @@ pub fn explained(expr: &Expr, names: Names<'_>) -> String {
             && sql_eval::recent::yields_to_routines(function.oid)
         {
             text = text.replace(&format!("pg_catalog.{}(", function.name), &format!("{}(", function.name));
+        }
+        if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = part
+            && let Some(extension) = datum::extensions::of_member(function.oid)
+        {
+            let (symbol, name) =
+                (function.operator.unwrap_or(function.name), quote_identifier(function.name));
+            text = text.replace(&operator(symbol, function.oid), symbol);
+            text = text.replace(&format!("{}.{name}(", extension.qualifier()), &format!("{name}("));
         }
         if let (Some(id), Expr::Call { function, args, .. }) = (sql_eval::routine::called(part), part) {
             let name = quote_identifier(sql_eval::routine::shown(function.name, args).0);
