@@ -211,7 +211,13 @@ def test_restricted_rows_have_no_other_replica_and_no_sampled_values(shop):
     with shop.clients("clinic") as [eu, us, _]:
         eu("CREATE TABLE earlier AS SELECT generate_series(1, 200) AS id; ANALYZE earlier")
         eu("ALTER DATABASE clinic PRIMARY REGION eu; ALTER DATABASE clinic ADD REGION us")
+        eu("CREATE TABLE whole (a int, b int) PARTITION BY LIST (a) LOCALITY GLOBAL")
+        eu("CREATE TABLE piece PARTITION OF whole DEFAULT LOCALITY REGIONAL BY TABLE IN PRIMARY REGION")
+        eu("INSERT INTO whole VALUES (1, 2); CREATE STATISTICS ON a, b FROM whole; ANALYZE whole")
+        assert eu("SELECT most_common_vals::text FROM pg_stats_ext") == [("{{1,2}}",)]
         us("ALTER DATABASE clinic PLACEMENT RESTRICTED")
+        assert us("SELECT most_common_vals::text FROM pg_stats_ext") == [(None,)]
+        us("DROP TABLE whole")
         assert replica_regions(eu, "earlier") == [["eu"]]
         with eu.session.transaction():
             eu("ALTER DATABASE clinic ADD REGION asia")

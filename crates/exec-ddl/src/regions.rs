@@ -231,11 +231,11 @@ impl Ddl<'_> {
 
     fn forget_sampled_values(&mut self, database: DescriptorId) -> Result<()> {
         let catalog = self.tx.catalog.clone();
-        // The statistics objects of a partitioned table have values from its partitions.
-        let has_values = |table: &TableDescriptor| table.locality.is_some() || table.is_partitioned();
-        for table in
-            catalog.tables(database).filter(|table| catalog.is_restricted(table) && has_values(table))
-        {
+        // The statistics objects of a parent have values from its descendants, also if the parent is global.
+        let has_restricted_rows = |id: DescriptorId| {
+            catalog.with_descendants(id).iter().any(|it| catalog.is_restricted(it) && it.locality.is_some())
+        };
+        for table in catalog.tables(database).filter(|table| has_restricted_rows(table.id)) {
             if let Some(old) = catalog.statistics(table.id).filter(|old| old.has_values()) {
                 let mut new = TableStatistics { taken: self.node.env.clock().wall(), ..(*old).clone() };
                 new.forget_values();

@@ -54,6 +54,12 @@ SELECT estimate('SELECT zip, city, count(*) FROM parted GROUP BY zip, city');
 CREATE STATISTICS failing ON (1 / zip) FROM homes;
 ANALYZE homes;
 SELECT statistics_name FROM pg_stats_ext WHERE tablename = 'homes';
+-- A dump can be restored if only a column is left of an expression.
+CREATE TABLE retyped (a int);
+CREATE STATISTICS of_cast ON (a::text) FROM retyped;
+ALTER TABLE retyped ALTER a TYPE text;
+SELECT pg_get_statisticsobjdef(oid) AS definition FROM pg_statistic_ext WHERE stxname = 'of_cast';
+CREATE STATISTICS restored ON (retyped.a) FROM retyped;
 -- What PostgreSQL accepts, and Holdfast does not.
 CREATE STATISTICS ON zip, (estimate(city::text)) FROM homes;
 CREATE STATISTICS pg_temp.passing ON zip, city FROM homes;

@@ -54,8 +54,15 @@ impl StatisticsObject {
 
     /// What follows ON there.
     pub fn keys(&self, reader: Reader<'_>) -> String {
-        let expressions = self.definition.expressions.iter();
-        let expressions = expressions.map(|stored| deparse::key_expression(stored, reader.style(true)));
+        let expressions = self.definition.expressions.iter().map(|stored| {
+            let shown = deparse::key_expression(stored, reader.style(true));
+            // A cast that changes nothing leaves a bare column. It is an expression only with its table.
+            let mut names = self.table.columns.iter().map(|column| quote_identifier(&column.name));
+            match names.find(|name| shown == format!("({name})")) {
+                Some(name) => format!("({}.{name})", quote_identifier(&self.table.name)),
+                None => shown,
+            }
+        });
         self.column_names().map(quote_identifier).chain(expressions).collect::<Vec<String>>().join(", ")
     }
 
