@@ -43,3 +43,16 @@ CREATE VIEW animal_places AS SELECT tableoid AS part, ctid AS place FROM animal;
 SELECT ring FROM bird JOIN animal_places ON bird.tableoid = part AND bird.ctid = place;
 -- The columns that only a child has cannot be read through its parent.
 SELECT "?row?" FROM animal;
+-- A write through a view sees the same tableoid and ctid as a query.
+CREATE TABLE kin (id int PRIMARY KEY);
+CREATE TABLE kin_child (code int PRIMARY KEY) INHERITS (kin);
+INSERT INTO kin_child VALUES (1, 2), (2, 1), (3, 4), (4, 3);
+CREATE VIEW kin_rows AS SELECT tableoid AS part, ctid AS place, id FROM kin;
+DELETE FROM kin_rows WHERE place IN (SELECT place FROM kin_rows WHERE id = 1) RETURNING id;
+DELETE FROM kin_rows WHERE (part, place) IN (SELECT part, place FROM kin_rows WHERE id = 3) RETURNING id;
+CREATE TABLE keyless (id int);
+INSERT INTO keyless VALUES (1), (2);
+CREATE VIEW keyless_rows AS SELECT ctid AS place, id FROM keyless;
+DELETE FROM keyless_rows WHERE place IN (SELECT place FROM keyless_rows WHERE id = 2) RETURNING id;
+-- A batch can be kept in a table.
+WITH batch AS (SELECT tableoid AS part, ctid AS place FROM kin LIMIT 1) SELECT * INTO kin_batch FROM batch;

@@ -57,6 +57,8 @@ struct ViewExpr {
     event: TriggerEvent,
     name: SmolStr,
     columns: Vec<(SmolStr, usize)>,
+    /// The view selects from another view.
+    is_over_view: bool,
     path: Vec<Arc<SchemaDescriptor>>,
     /// See [`Binder::view_owner`].
     owner: Option<DescriptorId>,
@@ -243,6 +245,7 @@ impl Binder<'_> {
         self.note_use(view.id, Privileges::NONE);
         let before = std::mem::replace(&mut self.policies.view_owner, owner);
         let only = matches!(select.from.as_slice(), [TableRef::Relation { only: true, .. }]);
+        let is_over_view = matches!(base.kind, RelationKind::View { .. });
         let target = self.writable(base, verb, only);
         self.policies.view_owner = before;
         let mut target = target?;
@@ -256,6 +259,7 @@ impl Binder<'_> {
             event,
             name: name.clone(),
             columns: columns.clone(),
+            is_over_view,
             path: path.clone(),
             owner,
         };
@@ -448,7 +452,10 @@ impl Binder<'_> {
         let col =
             |(name, at): &(SmolStr, usize)| ScopeCol { name: name.clone(), id: ids[*at], hidden: false };
         let mut item = Binder::table_item(&of.name, None, &target.table, ids);
-        item.cols = of.columns.iter().map(col).collect();
+        // A table keeps its hidden columns and their positions, because ctid and tableoid are made from them.
+        if of.is_over_view {
+            item.cols = of.columns.iter().map(col).collect();
+        }
         let before_path = self.path.replace(of.path.clone());
         let before_ctes = std::mem::take(&mut self.cte_scope);
         let before_owner = std::mem::replace(&mut self.policies.view_owner, of.owner);

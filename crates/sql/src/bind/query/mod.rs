@@ -39,7 +39,12 @@ impl Binder<'_> {
     pub(crate) fn query(&mut self, query: &ast::Query) -> Result<Rel> {
         with_stack(|| {
             let mark = self.cte_scope.len();
-            let out = self.with(query.with.as_deref()).and_then(|()| self.query_body(query));
+            // INTO belongs to the SELECT that follows WITH.
+            let allow_into = std::mem::take(&mut self.allow_into);
+            let out = self.with(query.with.as_deref()).and_then(|()| {
+                self.allow_into = allow_into;
+                self.query_body(query)
+            });
             let own = self.cte_scope.split_off(mark);
             out.map(|rel| self.with_local(&own, rel))
         })
