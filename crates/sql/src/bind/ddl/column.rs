@@ -100,7 +100,8 @@ impl Binder<'_> {
                     spec.not_null = true;
                 }
                 ColumnConstraintKind::Stored(e) | ColumnConstraintKind::Virtual(e) => {
-                    if !matches!(spec.generated, GeneratedSpec::No) {
+                    // Without the switch the last clause wins.
+                    if !matches!(spec.generated, GeneratedSpec::No) && self.compatibility().is_18() {
                         let what = match spec.generated {
                             GeneratedSpec::Stored(_) => "multiple generation clauses",
                             GeneratedSpec::Serial => "both default and generation expression",
