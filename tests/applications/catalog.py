@@ -3,13 +3,14 @@
 import pathlib
 from collections.abc import Callable
 
-from applications import busy, editors, embeddings, frameworks, libraries, operations, pipelines, servers, services
+from applications import busy, editors, embeddings, frameworks, java, libraries, networks, operations, pipelines, servers, services, stores
 from applications.install import CondaForge, Debian, Npm, PyPI, Source, install
 from applications.run import Run
 from applications.site import Site
 
 PG = "pg@8.23.1"
 PSYCOPG2 = "psycopg2-binary==2.9.13"
+JDBC = ["openjdk-17-jdk-headless", "libpostgresql-jdbc-java"]
 
 APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "knex": (Npm(["knex@3.3.0", PG]), libraries.knex),
@@ -37,6 +38,12 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "jupyterhub": (PyPI(["jupyterhub==6.1.1", PSYCOPG2]), services.jupyterhub),
     "powerdns": (Debian(["pdns-server", "pdns-backend-pgsql"]), services.powerdns),
     "tryton": (PyPI(["trytond==8.2.1", "trytond-party==8.2.0", "proteus==8.2.0", "psycopg[binary,pool]==3.3.9"]), services.tryton),
+    "netbox": (PyPI(["netbox==4.7.3"], programs=["python=3.12", "redis-server"]), networks.netbox),
+    "relstorage": (PyPI(["relstorage==4.3.0", "zodb==6.4", PSYCOPG2]), stores.relstorage),
+    "hibernate": (Debian([*JDBC, "libhibernate3-java", "libjavassist-java"]), java.hibernate),
+    "quartz": (Debian([*JDBC, "libquartz2-java"]), java.quartz),
+    "liquibase": (Npm(["liquibase@4.28.1"]), java.liquibase),
+    "vault": (CondaForge(["vault=2.0.1"]), stores.vault),
     "strapi": (Npm(["@strapi/strapi@5.61.0", "@strapi/plugin-users-permissions@5.61.0", PG], node=24), editors.strapi),
     "duckdb": (PyPI(["duckdb==1.5.5", "duckdb-extension-postgres-scanner==1.5.5"]), editors.duckdb),
     "active-record": (Debian(["ruby-activerecord", "ruby-delayed-job-active-record", "ruby-pg"]), frameworks.active_record),
@@ -53,6 +60,7 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
 # What an administrator must do for an application, on PostgreSQL too. A superuser runs these statements in its database.
 # `{name}` is the name of the database and of the role that owns it.
 PREPARATIONS: dict[str, list[str]] = {
+    "vault": ["ALTER ROLE {name} CREATEROLE"],
     "langchain": ["CREATE EXTENSION vector"],
     "langgraph": ["CREATE EXTENSION vector"],
 }

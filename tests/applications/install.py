@@ -20,10 +20,14 @@ class PyPI:
     """A virtual environment. uv fills it if it is on the PATH, otherwise pip."""
 
     packages: list[str]
+    # Packages of conda-forge, for an application that needs a newer Python and other servers. They are in `programs/bin`.
+    programs: list[str] = dataclasses.field(default_factory=list)
 
     def install(self, directory: pathlib.Path) -> None:
-        python = directory / "bin/python"
-        subprocess.run([sys.executable, "-m", "venv", "--without-pip", directory], check=True)
+        python, base = directory / "bin/python", sys.executable
+        if self.programs:
+            base = str(conda_forge.install("programs", self.programs, directory.name, directory) / "python")
+        subprocess.run([base, "-m", "venv", "--without-pip", directory], check=True)
         if shutil.which("uv"):
             command = ["uv", "pip", "install", "--quiet", "--python", str(python)]
         else:
