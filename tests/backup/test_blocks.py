@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 
 import pytest
 
@@ -69,11 +70,15 @@ def test_new_ranges_are_spread_before_they_get_rows(cluster, folder):
     nodes = cluster(4, flags=flags, env=SMALL_BLOCKS)
     nodes.await_replicas()
     back_up(nodes[0], 3_000, 40)
-    before = [node.metrics()["holdfast_load_blocks_total"] for node in nodes]
+    # The new ranges are split off the last one. A node that a move replaces can take no range with the same keys until it
+    # has deleted its replica, which may be after this short restore. So only the other node is sure to get blocks.
+    first_nodes = re.findall(r"\d+", nodes.ranges()[-1]["replicas"])
+    (spare,) = (node for node in nodes if str(node.id) not in first_nodes)
+    before = spare.metrics()["holdfast_load_blocks_total"]
     run(nodes[1], f"RESTORE TABLE t AS u FROM LATEST IN '{URL}'")
     ranges = run(nodes[0], "SHOW RANGES FROM TABLE u")
     assert len(ranges) >= 6 and len({row.leaseholder for row in ranges} - {None}) >= 2
-    eventually(lambda: all(node.metrics()["holdfast_load_blocks_total"] > old for node, old in zip(nodes, before, strict=True)))
+    eventually(lambda: spare.metrics()["holdfast_load_blocks_total"] > before)
     assert digest(nodes[2], "u") == digest(nodes[0], "t")
     assert holdfast("debug", "check", "--rpc-addr", nodes[0].rpc_addr)[0] == 0
 
