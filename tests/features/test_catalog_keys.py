@@ -60,6 +60,7 @@ OBJECTS = """
 OWN_CHANGES = """
     CREATE TEMP TABLE orders (id serial PRIMARY KEY, state shop.state);
     ALTER TABLE public.orders RENAME TO sales;
+    ALTER INDEX public.orders_pkey RENAME TO sales_pkey;
     ALTER TABLE sales SET SCHEMA shop;
     ALTER INDEX shop.orders_note RENAME TO sales_note;
     ALTER TYPE shop.state RENAME TO stage;
