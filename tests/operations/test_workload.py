@@ -122,6 +122,20 @@ def test_errors_say_what_is_wrong(database):
     assert "the load has not finished" in workload(database, "check", "kv", status=1)
 
 
+def test_a_rate_is_kept_and_a_full_disk_is_an_outage(database):
+    workload(database, "init", "kv", "--rows=1000")
+    psql(database, "-c", """
+        CREATE SEQUENCE attempts;
+        CREATE FUNCTION full_once() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            IF nextval('attempts') = 1 THEN RAISE disk_full; END IF;
+            RETURN NEW;
+        END $$;
+        CREATE TRIGGER full_once BEFORE UPDATE ON kv.entries FOR EACH ROW EXECUTE FUNCTION full_once()""")
+    printed = workload(database, "run", "kv", "--clients=2", "--read-percent=0", "--rate=3", "--duration=3s")
+    done, seconds = summary(printed)["total"], float(re.findall(r"(\d+\.\d)s ", printed)[-1])
+    assert done["errors"] == "1" and 0 < int(done["count"]) <= 3 * seconds + 1
+
+
 def test_a_conflict_is_retried_with_the_same_inputs(database, start_run):
     workload(database, "init", "kv", "--rows=1000")
     with psycopg.connect(database, autocommit=True) as session:

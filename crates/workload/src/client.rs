@@ -144,7 +144,10 @@ pub fn is_conflict(error: &anyhow::Error) -> bool {
 /// Whether the server has gone, or cannot serve now. The transaction may have committed.
 pub fn is_outage(error: &anyhow::Error) -> bool {
     match sqlstate(error) {
-        Some(code) => code.starts_with("08") || matches!(code, "40003" | "57P01" | "57P02" | "57P03"),
+        // A node with a full disk answers 53100 until the other nodes have taken over its ranges.
+        Some(code) => {
+            code.starts_with("08") || matches!(code, "40003" | "53100" | "57P01" | "57P02" | "57P03")
+        }
         None => {
             error.downcast_ref::<tokio_postgres::Error>().is_some_and(tokio_postgres::Error::is_closed)
                 || error.is::<tokio::time::error::Elapsed>()

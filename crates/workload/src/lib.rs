@@ -11,6 +11,7 @@ mod client;
 mod init;
 mod kv;
 mod options;
+mod pace;
 mod random;
 mod run;
 mod statistics;

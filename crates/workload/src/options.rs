@@ -124,6 +124,9 @@ pub struct RunOptions {
     /// Number of connections.
     #[arg(long, value_name = "N", default_value_t = 8, value_parser = value_parser!(u16).range(1..))]
     pub clients: u16,
+    /// Begin at most this many transactions a second on average, over all connections.
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1_000_000))]
+    pub rate: Option<u32>,
     /// How long to measure. Ctrl-C ends the run early, and prints its summary.
     #[arg(long, value_name = "DURATION", default_value = "1min", value_parser = duration)]
     pub duration: Duration,

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::client::{Client, Servers, is_conflict, is_outage};
 use crate::options::RunOptions;
+use crate::pace::Pace;
 use crate::print;
 use crate::statistics::Statistics;
 
@@ -79,7 +80,9 @@ pub async fn run(workload: Arc<dyn Workload>, servers: Servers, options: &RunOpt
     let terminals = workload.terminals().unwrap_or(connections.len());
     let mix = workload.mix();
     let recent = Mutex::new(vec![Statistics::default(); mix.len()]);
-    let run = Arc::new(Run { workload, mix, servers, connections, recent, last_outage: Mutex::new(None) });
+    let pace = options.rate.map(|rate| Pace::new(rate, Instant::now()));
+    let last_outage = Mutex::new(None);
+    let run = Arc::new(Run { workload, mix, servers, connections, pace, recent, last_outage });
     let env = base::env::os::env();
     let mut tasks = JoinSet::new();
     for terminal in 0..terminals {
@@ -114,6 +117,7 @@ struct Run {
     mix: Vec<(&'static str, i32)>,
     servers: Servers,
     connections: Vec<tokio::sync::Mutex<Connection>>,
+    pace: Option<Pace>,
     /// For each kind, what has happened since the last line of progress.
     recent: Mutex<Vec<Statistics>>,
     last_outage: Mutex<Option<String>>,
@@ -181,6 +185,9 @@ impl Run {
             let pauses = self.workload.pauses(kind, &rng);
             if let Some((before, _)) = pauses {
                 sleep(before).await;
+            }
+            if let Some(pace) = &self.pace {
+                sleep_until(pace.take_turn(Instant::now())).await;
             }
             let done = self.transaction(kind, terminal, &rng).await;
             done.with_context(|| format!("the transaction {} has failed", self.mix[kind].0))?;
