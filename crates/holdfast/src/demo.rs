@@ -74,7 +74,11 @@ async fn demo(options: &DemoOptions) -> Result<()> {
                 Event::Ended => {
                     let status = nodes[at].reap()?;
                     // The other nodes would wait for it forever.
-                    ensure!(starting == 0, "a node did not start ({status}); the reason is above");
+                    ensure!(
+                        starting == 0,
+                        "a node did not start ({status}); the reason is above. \
+                         If a port is in use, --sql-port moves all ports"
+                    );
                     ensure!(nodes.len() > 1, "the node has stopped ({status})");
                     let id = &nodes[at].id;
                     println!("\nnode {id} has stopped ({status}). Press Enter to restart it.");

@@ -119,4 +119,5 @@ fn a_port_in_use_is_reported() {
     demo.child.stderr.take().expect("piped").read_to_string(&mut errors).expect("text");
     assert_eq!(demo.child.wait().expect("it ends").code(), Some(1), "{errors}");
     assert!(errors.contains("the port is in use by another process"), "{errors}");
+    assert!(errors.contains("--sql-port moves all ports"), "{errors}");
 }
