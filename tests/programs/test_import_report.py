@@ -89,3 +89,9 @@ def test_a_cast_that_gives_null_for_a_wrong_value_is_listed(database, tmp_path, 
     script.write_text(f"CREATE TABLE [dbo].[t] ([a] [varchar](9))\nGO\nCREATE VIEW [dbo].[v] AS SELECT {cast} AS n FROM [dbo].[t]\nGO\n")
     status, output = holdfast("import", script, "--format", "mssql", "--url", database)
     assert status == 0 and cast.split("(")[0] in output, output
+
+
+def test_a_failed_login_names_the_server(node, tmp_path):
+    (tmp_path / "t.csv").write_text("a\n1\n")
+    status, output = holdfast("import", tmp_path / "t.csv", "--url", f"postgres://root:secret@{node.sql_addr}/nowhere")
+    assert status == 1 and f"cannot connect to {node.sql_addr}: " in output and "secret" not in output, output

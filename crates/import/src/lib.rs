@@ -38,4 +38,4 @@ mod url;
 pub use options::{Format, Options};
 pub use postgres::split::{Splitter, Statement};
 pub use run::run;
-pub use url::Url;
+pub use url::{Url, place};

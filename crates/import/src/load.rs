@@ -619,7 +619,7 @@ pub async fn connect(url: &str) -> Result<Client> {
     let (config, tls) = crate::Url::parse(url)?.finish()?;
     let connecting = config.connect(tls);
     let (client, connection) =
-        connecting.await.map_err(|error| anyhow!("cannot connect: {}", describe(&error.into())))?;
+        connecting.await.map_err(|error| anyhow!("cannot connect to {}: {}", crate::place(&config), describe(&error.into())))?;
     tokio::spawn(async move {
         if let Err(error) = connection.await {
             // The next statement fails and reports it.

@@ -7,7 +7,7 @@ use security::client::Verify;
 use security::files::{CA_CERTIFICATE, pair, read};
 use security::libpq;
 use tokio_postgres::Config;
-use tokio_postgres::config::{ChannelBinding, SslMode};
+use tokio_postgres::config::{ChannelBinding, Host, SslMode};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 /// Settings that the driver lacks. Each has a variable too, such as PGSSLMODE.
@@ -101,6 +101,19 @@ impl Url {
         })?;
         Ok((config, MakeRustlsConnect::new(tls)))
     }
+}
+
+/// The servers, for messages. The URL is not shown, because it may have a password.
+pub fn place(config: &Config) -> String {
+    let mut hosts: Vec<String> = config.get_hostaddrs().iter().map(ToString::to_string).collect();
+    if hosts.is_empty() {
+        hosts.extend(config.get_hosts().iter().map(|host| match host {
+            Host::Tcp(name) => name.clone(),
+            Host::Unix(path) => path.display().to_string(),
+        }));
+    }
+    let port = |at: usize| config.get_ports().get(at).or(config.get_ports().first()).copied().unwrap_or(5432);
+    hosts.iter().enumerate().map(|(at, host)| format!("{host}:{}", port(at))).collect::<Vec<_>>().join(", ")
 }
 
 /// Takes the settings of [`NAMES`] out of a URL, or out of a text such as `host=a sslmode=require`.

@@ -99,7 +99,7 @@ impl Target {
 /// Connects, and asks for a password if the server wants one.
 pub async fn connect(mut target: Target) -> Result<Connection> {
     let (mut config, tls) = settings(&target)?;
-    let (user, place) = (config.get_user().unwrap_or_default().to_owned(), place(&config));
+    let (user, place) = (config.get_user().unwrap_or_default().to_owned(), import::place(&config));
     let limit = config.get_connect_timeout().copied().unwrap_or(LOGIN_WITHIN);
     let (client, mut connection) = loop {
         let error = match tokio::time::timeout(limit, config.connect(tls.clone())).await {
@@ -240,7 +240,7 @@ fn with_server(old: &Config, target: &Target) -> Config {
 
 /// The role and the servers that a password is for.
 fn login(config: &Config) -> String {
-    format!("{:?} at {}", config.get_user(), place(config))
+    format!("{:?} at {}", config.get_user(), import::place(config))
 }
 
 /// The host and the port at which this machine reaches a node that listens at `addr`.
@@ -253,19 +253,6 @@ fn reachable(addr: &str) -> Option<(&str, u16)> {
         host => host,
     };
     Some((host, port.parse().ok()?))
-}
-
-/// The servers, for messages. The URL is not shown, because it may have a password.
-fn place(config: &Config) -> String {
-    let mut hosts: Vec<String> = config.get_hostaddrs().iter().map(ToString::to_string).collect();
-    if hosts.is_empty() {
-        hosts.extend(config.get_hosts().iter().map(|host| match host {
-            Host::Tcp(name) => name.clone(),
-            Host::Unix(path) => path.display().to_string(),
-        }));
-    }
-    let port = |at: usize| config.get_ports().get(at).or(config.get_ports().first()).copied().unwrap_or(5432);
-    hosts.iter().enumerate().map(|(at, host)| format!("{host}:{}", port(at))).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
