@@ -618,8 +618,9 @@ struct Refusal {
 pub async fn connect(url: &str) -> Result<Client> {
     let (config, tls) = crate::Url::parse(url)?.finish()?;
     let connecting = config.connect(tls);
-    let (client, connection) =
-        connecting.await.map_err(|error| anyhow!("cannot connect to {}: {}", crate::place(&config), describe(&error.into())))?;
+    let (client, connection) = connecting.await.map_err(|error| {
+        anyhow!("cannot connect to {}: {}", crate::place(&config), describe(&error.into()))
+    })?;
     tokio::spawn(async move {
         if let Err(error) = connection.await {
             // The next statement fails and reports it.
