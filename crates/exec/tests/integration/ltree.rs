@@ -146,3 +146,32 @@ async fn patterns_neither_backtrack_nor_recurse() {
     }
     assert_eq!(client.code("SELECT (repeat('!', 300000) || 'a')::ltxtquery").await, "54001");
 }
+
+#[tokio::test]
+async fn a_btree_finds_the_ancestors_of_a_long_path_with_few_keys() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    // The rows from 1000 on lie between the ancestors.
+    let tables = "CREATE EXTENSION ltree;
+        CREATE TABLE plain (id int, path ltree PRIMARY KEY);
+        INSERT INTO plain SELECT n, rtrim(repeat('b.', n), '.')::ltree FROM unnest('{0,1,63,64,65,500}'::int[]) n;
+        INSERT INTO plain SELECT id + 1000, path || 'a'::ltree FROM plain;
+        CREATE TABLE second (id int PRIMARY KEY, path ltree, tenant int DEFAULT 1);
+        CREATE INDEX ON second (tenant, path DESC);
+        INSERT INTO second TABLE plain";
+    client.rows(tables).await;
+    client.rows("SET enable_seqscan = off").await;
+    for (labels, expected) in [(63, "0 1 63"), (64, "0 1 63 64"), (60_000, "0 1 63 64 65 500")] {
+        let path = format!("'{}'::ltree", vec!["b"; labels].join("."));
+        for from in ["plain WHERE", "second WHERE tenant IN (1, 2) AND"] {
+            for operand in [&path, &format!("(SELECT {path})")] {
+                let sql =
+                    format!("SELECT string_agg(id::text, ' ' ORDER BY id) FROM {from} path @> {operand}");
+                assert_eq!(client.one(&sql).await, expected, "{labels} {from}");
+                // With a constant, the plan shows the keys.
+                let plan = client.run(&format!("EXPLAIN {sql}")).await;
+                assert!(plan.contains("path = ANY") && plan.len() < 1 << 20, "{labels} {from}");
+            }
+        }
+    }
+}

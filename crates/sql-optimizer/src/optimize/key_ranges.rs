@@ -67,6 +67,18 @@ impl Ranges {
             if let Some((sarg, array)) = arrays.find(|(_, array)| fits(array)) {
                 out.bounds.iter_mut().for_each(|part| part.any = Some(array.clone()));
                 out.note(sarg);
+            } else if let Some(sarg) = own().find(|sarg| matches!(sarg.test, Test::AnyOrBetween(..)))
+                && let Test::AnyOrBetween(array, ends) = &sarg.test
+            {
+                let both = |part: &KeyBounds| {
+                    let (lower, upper) = (vec![ends[0].clone()], vec![ends[1].clone()]);
+                    [
+                        KeyBounds { any: Some(array.clone()), ..part.clone() },
+                        KeyBounds { lower, upper, ..part.clone() },
+                    ]
+                };
+                out.bounds = out.bounds.iter().flat_map(both).collect();
+                out.note(sarg);
             } else if let Some(sarg) = own().find(|sarg| matches!(sarg.test, Test::Null)) {
                 out.bounds.iter_mut().for_each(|part| part.is_null = true);
                 out.note(sarg);

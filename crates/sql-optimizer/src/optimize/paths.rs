@@ -32,7 +32,13 @@ pub(super) fn tests(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<(usize, Vec
     // The elements of an array share one span, which may well be the whole index.
     let has_span = operand.ty().element().is_none() || matches!(operand, Expr::Const(..));
     let tests = match TermClass::Paths.operator(function, is_left)? {
-        TermOperator::Contains if is_path => vec![Test::Any(bounds::ancestors(operand)?)],
+        TermOperator::Contains if is_path => match bounds::ancestors(operand) {
+            (keys, None) => vec![Test::Any(keys)],
+            (keys, Some(deep)) => {
+                let ends = [deep, operand.clone()].map(|value| KeyBound { inclusive: true, value });
+                return Some((column, vec![Test::AnyOrBetween(keys, Box::new(ends))], false));
+            }
+        },
         TermOperator::ContainedIn | TermOperator::Like if has_span => {
             let (start, end) = bounds::span(operand)?;
             vec![

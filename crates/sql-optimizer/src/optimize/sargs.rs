@@ -32,6 +32,8 @@ pub(super) enum Test {
     In(Vec<Expr>),
     /// Equal to an element of an array.
     Any(Expr),
+    /// The same, or between a lower and an upper bound.
+    AnyOrBetween(Expr, Box<[KeyBound; 2]>),
     Lower(KeyBound),
     Upper(KeyBound),
     Null,

@@ -5,6 +5,8 @@
 //!   path ~ 'a.b*.*'    from a.b up to, but without, a.c
 //!   path @> 'a.b'      the keys '', a and a.b
 //! ```
+//! The keys of all ancestors would grow with the square of a path's length. So those far from the root share one span,
+//! which ends at the path itself. It also has other descendants of the first of them.
 
 use datum::builtin::Builtin;
 use datum::extensions::ltree::lquery::Pattern;
@@ -19,6 +21,11 @@ use crate::function::{ArgType, Function};
 use crate::functions::declare::f;
 use crate::functions::scalars;
 
+base::threshold! {
+    /// A B-tree is searched for so many ancestors of an ltree one by one. The longer ones are read as one span.
+    ANCESTOR_KEYS: usize = 64, Count "sql.ltree_ancestor_keys", drawn 3..=4;
+}
+
 // Only the optimiser calls these. They count as stable, so that they are never sent to another node.
 static START: Function =
     f("holdfast_ltree_start", 0, &[ArgType::Any], ArgType::Exact(TYPE), Stable, start_of);
@@ -31,11 +38,13 @@ static ANCESTORS: Function = f(
     Stable,
     ancestors_of,
 );
+static DEEP: Function = f("holdfast_ltree_deep", 0, &[ArgType::Any], ArgType::Exact(TYPE), Stable, deep_of);
 
 scalars! {
     start_of(operand: any) => path(prefix(operand)?);
     end_of(operand: any) => path(after(prefix(operand)?));
     ancestors_of(operand: any) => ancestor_keys(Path::of(operand)?);
+    deep_of(operand: any) => first_deep_ancestor(Path::of(operand)?);
 }
 
 /// The first key, and the one after the last, for the descendants of a path or the matches of a pattern. The operand can
@@ -50,22 +59,28 @@ pub fn span(operand: &Expr) -> Option<(Expr, Expr)> {
     Some((Expr::call(&START, vec![operand.clone()]), Expr::call(&END, vec![operand.clone()])))
 }
 
-/// An array of a path and all its ancestors. `None` if it is known to be too large.
-pub fn ancestors(operand: &Expr) -> Option<Expr> {
-    /// The array grows with the square of the length of the path.
-    const KNOWN_BYTES_MAX: usize = 4096;
+/// An array of the first ancestors of a path, among which the path itself counts. Then the first one that the array
+/// lacks: NULL if there is none, and `None` if that is known.
+pub fn ancestors(operand: &Expr) -> (Expr, Option<Expr>) {
     if let Expr::Const(value, _) = operand
         && !value.is_null()
+        && let Ok(path) = Path::of(value)
+        && let Ok(keys) = ancestor_keys(path)
     {
-        let path = Path::of(value).ok().filter(|path| path.stored().len() <= KNOWN_BYTES_MAX)?;
-        return Some(Expr::Const(ancestor_keys(path).ok()?, Type::Array(&TYPE)));
+        let deep = first_deep_ancestor(path).map(|deep| Expr::Const(deep, TYPE));
+        return (Expr::Const(keys, Type::Array(&TYPE)), deep);
     }
-    Some(Expr::call(&ANCESTORS, vec![operand.clone()]))
+    (Expr::call(&ANCESTORS, vec![operand.clone()]), Some(Expr::call(&DEEP, vec![operand.clone()])))
 }
 
 fn ancestor_keys(path: Path<'_>) -> Result<Datum> {
-    let keys = path.ancestors().take_while(|ancestor| ancestor.stored().len() < datum::row::KEY_BYTES_MAX);
+    let keys = path.ancestors().take(ANCESTOR_KEYS.get());
+    let keys = keys.take_while(|ancestor| ancestor.stored().len() < datum::row::KEY_BYTES_MAX);
     Ok(Datum::array(TYPE, collect_values(keys.map(|ancestor| Ok(ancestor.value())))?))
+}
+
+fn first_deep_ancestor(path: Path<'_>) -> Option<Datum> {
+    path.ancestors().nth(ANCESTOR_KEYS.get()).map(Path::value)
 }
 
 /// What the stored form of all selected paths begins with.
