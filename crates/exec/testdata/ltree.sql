@@ -36,6 +36,7 @@ SELECT subpath('', 0);
 SELECT subpath('a.b.c', -7);
 SELECT subpath('a.b.c', 1, 2147483647);
 SELECT nlevel(''), nlevel('a.b'), index('a.ab.b.c', 'b.c'), index('a.b', 'c'), index('a.b', ''), index('a.b.a', 'a', 1), index('a.b.a', 'a', -1), index('a.b.a', 'a', -9), index('a.b.a', 'a', 9);
+SELECT index('a.b.a', 'a', -2147483648), index('a.b.a', 'a', -2147483647);
 SELECT lca('a.b.c', 'a.b.d', 'a.b.e.f'), lca('a.b.c', 'a.b.c'), lca('{a.b.c,a.bb.c}'), lca('{a.b}'), lca('{}') IS NULL, lca('a.b', 'a.b', 'a.b', 'a.b', 'a.b', 'a.b', 'a.b', 'a.c');
 -- Patterns.
 CREATE TABLE shelves (id int PRIMARY KEY, path ltree NOT NULL UNIQUE);

@@ -131,7 +131,8 @@ fn part(path: Path<'_>, offset: i32, length: Option<i32>) -> Result<Datum> {
 
 /// Where the wanted labels first appear from an offset on, or -1. A negative offset counts from the end.
 fn position(path: Path<'_>, wanted: Path<'_>, offset: i32) -> Result<i32> {
-    if wanted.stored().is_empty() {
+    // PostgreSQL finds nothing from the one offset that cannot be negated.
+    if wanted.stored().is_empty() || offset == i32::MIN {
         return Ok(-1);
     }
     let start = if offset < 0 { (path.levels() as i32 + offset).max(0) } else { offset };
