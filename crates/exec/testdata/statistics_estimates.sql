@@ -63,3 +63,15 @@ CREATE STATISTICS restored ON (retyped.a) FROM retyped;
 -- What PostgreSQL accepts, and Holdfast does not.
 CREATE STATISTICS ON zip, (estimate(city::text)) FROM homes;
 CREATE STATISTICS pg_temp.passing ON zip, city FROM homes;
+CREATE TABLE named (name text, id oid, class regclass);
+CREATE STATISTICS ON (to_regclass(name)) FROM named;
+CREATE STATISTICS ON (pg_get_userbyid(id)) FROM named;
+CREATE STATISTICS ON (name::regclass) FROM named;
+CREATE STATISTICS ON (class::text) FROM named;
+CREATE STATISTICS ON (concat(class)) FROM named;
+CREATE STATISTICS ON (class = 'named'::regclass) FROM named;
+CREATE STATISTICS ON (current_setting(name)) FROM named;
+-- These need no name.
+CREATE STATISTICS ON (class::oid = id), (length(to_tsvector('english', name))) FROM named;
+INSERT INTO named VALUES ('tea', 1259, 1259);
+ANALYZE named;

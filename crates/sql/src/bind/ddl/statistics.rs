@@ -10,6 +10,7 @@ use catalog::{
 };
 use datum::error::sqlstate;
 use datum::key::is_indexable;
+use datum::text::objects::has_names;
 use datum::volatility::Volatility;
 use datum::{Datum, Error, Result};
 use smol_str::SmolStr;
@@ -162,7 +163,7 @@ impl Binder<'_> {
         if bound.volatility() == Volatility::Volatile || bound.any(&needs_session) {
             return Err(Error::unsupported("this expression in a statistics object").detail(
                 "ANALYZE evaluates it without a session. So it cannot call a user's function, cast to a \
-                 domain, be volatile, or read the present time or user.",
+                 domain, be volatile, or read the catalog, a setting, the present time or the user.",
             ));
         }
         if !is_alone && !is_indexable(bound.ty()) {
@@ -239,10 +240,22 @@ fn kinds(named: &[Name], definition: &StatisticsDefinition) -> Result<Vec<Statis
 
 /// Whether only a session can evaluate this node.
 fn needs_session(part: &Expr) -> bool {
-    let Expr::Call { function, args, .. } = part else { return false };
-    sql_eval::routine::called(part).is_some()
-        || sql_eval::domains::as_check_call(part).is_some()
-        || (args.is_empty() && function.volatility != Volatility::Immutable)
+    match part {
+        // The text of `regclass` and its relatives is a name in the catalog. A literal of them is such a cast too.
+        Expr::Cast { expr, to, .. } => {
+            let types = [expr.ty(), to.ty];
+            types.iter().any(|ty| has_names(*ty)) && types.iter().any(|ty| ty.innermost().is_textual())
+        }
+        Expr::Call { function, args, .. } => {
+            let may_use_names = args.iter().chain([part]).any(|value| has_names(value.ty()));
+            sql_eval::routine::called(part).is_some()
+                || sql_eval::domains::as_check_call(part).is_some()
+                || function.name == "current_setting"
+                || sql_eval::functions::session::names().any(|name| name == function.name)
+                || (function.volatility != Volatility::Immutable && (args.is_empty() || may_use_names))
+        }
+        _ => false,
+    }
 }
 
 /// The users' objects and the members of extensions that one node names. A column is dropped with its type anyway.
