@@ -83,6 +83,15 @@ pub struct Drop {
     pub concurrently: bool,
 }
 
+impl super::Statement {
+    /// What is left of a statement with IF EXISTS whose objects are missing: these notices.
+    pub(crate) fn only_notices(skipped: Vec<String>) -> Self {
+        let drop =
+            Drop { objects: Vec::new(), if_exists: true, skipped, cascade: false, concurrently: false };
+        Self::Drop(Box::new(drop))
+    }
+}
+
 /// What DROP removes.
 #[derive(Clone, Debug)]
 pub enum DropObject {

@@ -14,7 +14,7 @@ use crate::bind::from::without_position;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, missing_relation};
 use crate::parse::ast::{AlterAction as Alter, InheritanceChange, Name, ObjectKind, TableConstraintKind};
-use crate::statement::{AlterAction, AlterTable, Drop, Statement};
+use crate::statement::{AlterAction, AlterTable, Statement};
 
 impl Binder<'_> {
     pub(crate) fn alter_relation(
@@ -207,11 +207,5 @@ fn pass(action: &Alter) -> u8 {
 
 /// The result of ALTER … IF EXISTS if the relation does not exist: a notice.
 pub(super) fn skipped(name: &[Name]) -> Statement {
-    Statement::Drop(Box::new(Drop {
-        objects: Vec::new(),
-        if_exists: true,
-        skipped: vec![format!("relation \"{}\" does not exist, skipping", full(name))],
-        cascade: false,
-        concurrently: false,
-    }))
+    Statement::only_notices(vec![format!("relation \"{}\" does not exist, skipping", full(name))])
 }

@@ -58,17 +58,8 @@ impl Binder<'_> {
             }
             A::CreateStatistics(create) => return self.create_statistics(&name.name, create),
             A::SetStatistics { if_exists: true, .. } if self.named_auxiliary(name).is_err_and(is_missing) => {
-                // All that is left is a notice, as of a DROP whose objects do not exist.
-                let skipped =
-                    vec![format!("statistics object \"{}\" does not exist, skipping", full(&name.name))];
-                let drop = Drop {
-                    objects: Vec::new(),
-                    if_exists: true,
-                    skipped,
-                    cascade: false,
-                    concurrently: false,
-                };
-                return Ok(Statement::Drop(Box::new(drop)));
+                let notice = format!("statistics object \"{}\" does not exist, skipping", full(&name.name));
+                return Ok(Statement::only_notices(vec![notice]));
             }
             A::Move(_) | A::Set(_) | A::Mapping(..) | A::Enable(_) | A::SetStatistics { .. } => {
                 return self.alter_auxiliary(statement);

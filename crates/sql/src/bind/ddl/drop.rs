@@ -65,8 +65,7 @@ impl Binder<'_> {
             }
             skipped.push(format!("{}, skipping", missing.fields().message));
         }
-        let out = Drop { objects: Vec::new(), if_exists: true, skipped, cascade: false, concurrently: false };
-        Ok(Statement::Drop(Box::new(out)))
+        Ok(Statement::only_notices(skipped))
     }
 
     /// The error that says what is missing. Fails if the name belongs to something else.

@@ -6,25 +6,17 @@ use catalog::{RelationKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
-use super::names::full;
 use crate::bind::errors::system_catalog;
 use crate::bind::from::without_position;
 use crate::bind::{Binder, missing_relation};
 use crate::parse::ast;
-use crate::statement::{Drop, PolicyAction, PolicyChange, Statement};
+use crate::statement::{PolicyAction, PolicyChange, Statement};
 
 impl Binder<'_> {
     pub(crate) fn policy(&mut self, policy: &ast::Policy) -> Result<Statement> {
         let Some(table) = self.find_table(&policy.table)? else {
             if let PolicyAction::Drop { if_exists: true } = policy.action {
-                let skipped = vec![format!("relation \"{}\" does not exist, skipping", full(&policy.table))];
-                return Ok(Statement::Drop(Box::new(Drop {
-                    objects: Vec::new(),
-                    if_exists: true,
-                    skipped,
-                    cascade: false,
-                    concurrently: false,
-                })));
+                return Ok(super::alter_table::skipped(&policy.table));
             }
             return Err(without_position(missing_relation(&policy.table)));
         };

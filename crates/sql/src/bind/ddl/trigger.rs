@@ -15,7 +15,7 @@ use crate::bind::trigger::{BUILT_IN_TRIGGERS, when_text};
 use crate::bind::{Binder, missing_relation};
 use crate::logical::ColId;
 use crate::parse::ast::{self, Name, TriggerDefinition};
-use crate::statement::{Drop, Statement, TriggerAction, TriggerChange};
+use crate::statement::{Statement, TriggerAction, TriggerChange};
 
 fn invalid(message: impl Into<String>) -> Error {
     Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message)
@@ -39,14 +39,7 @@ impl Binder<'_> {
                     }
                     _ => format!("relation \"{}\" does not exist, skipping", full(&trigger.table)),
                 }];
-                let drop = Drop {
-                    objects: Vec::new(),
-                    if_exists: true,
-                    skipped,
-                    cascade: false,
-                    concurrently: false,
-                };
-                return Ok(Statement::Drop(Box::new(drop)));
+                return Ok(Statement::only_notices(skipped));
             }
             return Err(match self.find_sequence(&trigger.table).map_err(without_position)? {
                 Some(sequence) => {
