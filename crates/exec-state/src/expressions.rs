@@ -11,14 +11,9 @@ pub fn over_table(text: &str, table: &TableDescriptor, catalog: &SessionCatalog)
     sql::bind_table_expr(text, table, catalog)
 }
 
-/// Binds the CHECK constraints of a table. As in PostgreSQL, a row is tested in the order of their names.
+/// Binds the CHECK constraints of a table, in the order of their names.
 pub fn checks_of(table: &TableDescriptor, catalog: &SessionCatalog) -> Result<Vec<(String, Expr)>> {
-    let mut checks = Vec::new();
-    for check in table.enforced_checks() {
-        checks.push((check.name.clone(), over_table(&check.expr, table, catalog)?));
-    }
-    checks.sort_unstable_by(|a, b| a.0.cmp(&b.0));
-    Ok(checks)
+    table.enforced_checks(|text| over_table(text, table, catalog))
 }
 
 /// Binds a default: an expression without columns, cast to the column's type.

@@ -402,9 +402,18 @@ impl TableDescriptor {
         DescriptorId(0x8000_0000 | (self.id.0 << 11) | column)
     }
 
-    /// The CHECK constraints that a written row must satisfy.
-    pub fn enforced_checks(&self) -> impl Iterator<Item = &CheckDescriptor> {
-        self.checks.iter().filter(|check| check.kind != CheckKind::NotEnforced)
+    /// The CHECK constraints that a written row must satisfy: their names, and what `bind` makes of their conditions. As
+    /// in PostgreSQL, a row is tested in the order of the names.
+    pub fn enforced_checks<T>(
+        &self,
+        mut bind: impl FnMut(&str) -> datum::Result<T>,
+    ) -> datum::Result<Vec<(String, T)>> {
+        let mut bound = Vec::with_capacity(self.checks.len());
+        for check in self.checks.iter().filter(|check| check.kind != CheckKind::NotEnforced) {
+            bound.push((check.name.clone(), bind(&check.expr)?));
+        }
+        bound.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+        Ok(bound)
     }
 
     /// The key WITHOUT OVERLAPS that a foreign key with these referenced columns needs. The period is the last one.

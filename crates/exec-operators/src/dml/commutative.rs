@@ -10,7 +10,7 @@ use catalog::{Generated, IndexKeyKind, KeyedChange, TableDescriptor, TableLayout
 use datum::Result;
 use exec_state::bounds::{self, Preconditions};
 use exec_state::counters::{RowChange, ScanTarget};
-use exec_state::expressions::over_table;
+use exec_state::expressions::{checks_of, over_table};
 use exec_state::planted::{self, Bug};
 use exec_state::state::RowWrite;
 use sql::plan::{KeyBounds, LockWaitPolicy, Plan, PlanKind, Query, RowLock, Scan};
@@ -226,10 +226,7 @@ impl<'p> Increment<'p> {
             }
         }
         // Each table of a tree enforces its own constraints.
-        let mut own_checks = Vec::new();
-        for check in table.enforced_checks().filter(|_| self.table.is_tree()) {
-            own_checks.push((check.name.clone(), over_table(&check.expr, table, catalog)?));
-        }
+        let own_checks = if self.table.is_tree() { checks_of(table, catalog)? } else { Vec::new() };
         let checks = if self.table.is_tree() { own_checks.as_slice() } else { self.checks };
         let (Some(set), Some(filter)) =
             (assignments(&set, cx)?, pushed_filter(source.scan.filter.as_ref(), cx)?)

@@ -285,17 +285,11 @@ impl Binder<'_> {
 
     /// CHECK conditions of a table over a row with these column ids, in the order of their names.
     pub(crate) fn checks(&mut self, table: &TableDescriptor, ids: &[u32]) -> Result<Vec<(String, Expr)>> {
-        let mut out = Vec::with_capacity(table.checks.len());
-        for check in table.enforced_checks() {
-            let bound = self.stored(&check.expr, table)?;
+        table.enforced_checks(|text| {
+            let bound = self.stored(text, table)?;
             let bound = self.coerce_bool(bound, ast::NO_POS, "CHECK")?;
-            out.push((
-                check.name.clone(),
-                bound.remap_columns(&|i| ids.get(i as usize).copied().unwrap_or(i)),
-            ));
-        }
-        out.sort_unstable_by(|a, b| a.0.cmp(&b.0));
-        Ok(out)
+            Ok(bound.remap_columns(&|i| ids.get(i as usize).copied().unwrap_or(i)))
+        })
     }
 
     /// The value of a stored generated column, given the row's other values by position.
