@@ -56,3 +56,5 @@ CREATE VIEW keyless_rows AS SELECT ctid AS place, id FROM keyless;
 DELETE FROM keyless_rows WHERE place IN (SELECT place FROM keyless_rows WHERE id = 2) RETURNING id;
 -- A batch can be kept in a table.
 WITH batch AS (SELECT tableoid AS part, ctid AS place FROM kin LIMIT 1) SELECT * INTO kin_batch FROM batch;
+-- The error names ctid, and not what it is made from.
+SELECT ctid FROM log GROUP BY id;

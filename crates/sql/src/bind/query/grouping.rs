@@ -8,6 +8,7 @@ use super::Item;
 use super::order::position;
 use super::select::project_sets;
 use crate::bind::call::integer_literal;
+use crate::bind::ctid::RowKey;
 use crate::bind::errors::require_equality;
 use crate::bind::repeated_subqueries::Repetitions;
 use crate::bind::scope::Clause;
@@ -499,7 +500,8 @@ impl Binder<'_> {
         for item in self.levels.iter().rev().flat_map(|l| &l.items) {
             if let (Some(name), Some(col)) = (&item.name, item.cols.iter().find(|c| c.id == id)) {
                 // Only ctid reads the record of a key that a table with descendants has.
-                let column = if col.hidden && col.name == "?key?" { "ctid" } else { col.name.as_str() };
+                let is_key = matches!(self.ctid_key(item), Some(RowKey::Member { key, .. }) if key == id);
+                let column = if is_key { "ctid" } else { col.name.as_str() };
                 return format!("{name}.{column}");
             }
         }
