@@ -136,6 +136,8 @@ def test_copy_and_insert_select_ask_once_for_a_batch(trio, sessions):
     assert 0 < calls_of(far, lambda: session.execute("INSERT INTO orders (n) SELECT generate_series(2001, 4000)")) <= 20
     assert value(near, f"SELECT count(*) FROM orders WHERE n > 0 AND id = n + {last}") == 4000
     assert order(near) == last + 4001
+    assert 0 < calls_of(far, lambda: session.execute(f"SELECT nextval({SEQUENCE}) FROM generate_series(1, 100)")) <= 5
+    assert order(near) == last + 4102
 
 
 def test_calls_that_do_not_run_take_no_value(trio, sessions):

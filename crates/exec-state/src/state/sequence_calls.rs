@@ -9,7 +9,7 @@ use catalog::{DescriptorId, SequenceDescriptor};
 use datum::Result;
 use datum::volatility::Volatility;
 use proto::BoxFuture;
-use sql_eval::Expr;
+use sql_eval::{EvalContext, Expr};
 use table_locks::{Mode, Noted};
 use txn::TxnOptions;
 
@@ -97,8 +97,15 @@ impl StatementSession {
             _ if depth > DEPTH_MAX => {}
             Expr::Cast { expr, .. } => self.add_certain_calls(expr, depth + 1, calls),
             Expr::Call { function, args, .. } if function.name == "nextval" => {
-                let [Expr::Const(oid, _)] = &args[..] else { return };
-                let id = DescriptorId(oid.as_i64().and_then(|oid| u32::try_from(oid).ok()).unwrap_or(0));
+                let oid = match &args[..] {
+                    [Expr::Const(oid, _)] => oid.as_i64(),
+                    // Only a default has an OID. A name in a statement is looked up when it runs.
+                    [cast @ Expr::Cast { expr: name, .. }] if matches!(**name, Expr::Const(..)) => {
+                        cast.eval(&[], &EvalContext::of(self)).ok().and_then(|oid| oid.as_i64())
+                    }
+                    _ => return,
+                };
+                let id = DescriptorId(oid.and_then(|oid| u32::try_from(oid).ok()).unwrap_or(0));
                 if let Some((_, count)) = calls.iter_mut().find(|(known, _)| *known == id) {
                     *count += 1;
                 } else if self.catalog.snapshot.sequence_by_id(id).is_some_and(|it| self.is_ordered(it))
