@@ -3,6 +3,8 @@
 import contextlib
 import itertools
 import subprocess
+import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
@@ -181,3 +183,45 @@ def test_a_kill_of_the_serving_node_leaves_only_a_gap_and_a_stop_leaves_none(clu
         near.close()
         assert serving.stop() == 0
         assert [order(first), order(second)] == [last + 1, last + 2]
+
+
+@pytest.mark.long
+def test_writers_keep_the_order_beside_a_slot_schema_changes_and_a_backup(cluster, tmp_path):
+    nodes = cluster(3, flags=["--external-io-dir", str(tmp_path / "files")])
+    nodes.await_replicas()
+    nodes[0].sql("CREATE DATABASE shop")
+    calls, stop = [], threading.Event()
+
+    def write(session):
+        while not stop.is_set():
+            began = time.monotonic()
+            calls.append((order(session), began, time.monotonic()))
+
+    def await_writers():
+        wanted = len(calls) + 30
+        eventually(lambda: len(calls) >= wanted or any(writer.done() for writer in writers))
+
+    with shop(nodes, "shop") as sessions, psycopg.connect(nodes[0].url("shop"), autocommit=True) as admin:
+        admin.execute("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
+        with ThreadPoolExecutor(3) as threads:
+            writers = [threads.submit(write, session) for session in sessions]
+            try:
+                for change in ("CREATE INDEX ON orders (n)", "ALTER TABLE orders ADD COLUMN w int DEFAULT 3",
+                               "BACKUP DATABASE shop INTO 'nodelocal://1/shop'"):
+                    await_writers()
+                    admin.execute(change)
+                await_writers()
+            finally:
+                stop.set()
+        for writer in writers:
+            writer.result()
+        keys = sorted(key for key, *_ in calls)
+        assert keys == list(range(1, len(calls) + 1))
+        assert [(key, older) for key, began, _ in calls for older, _, ended in calls if ended < began and older > key] == []
+        assert value(admin, "SELECT array_agg(id ORDER BY id) FROM orders WHERE n = 0 AND w = 3") == keys
+        inserted = r"SELECT array_agg(substring(data FROM 'INSERT: id\[bigint\]:(\d+)')::int) FROM pg_logical_slot_get_changes('feed', NULL, NULL)"
+        assert sorted(value(admin, inserted + " WHERE data LIKE '%INSERT%'")) == keys
+    nodes[0].sql("RESTORE DATABASE shop FROM LATEST IN 'nodelocal://1/shop' WITH new_db_name = 'restored'")
+    last = int(psql(nodes[0].url("restored"), "-c", "SELECT max(id) FROM orders"))
+    drawn = [int(psql(node.url("restored"), "-c", f"SELECT nextval({SEQUENCE})")) for node in nodes]
+    assert 90 <= last < drawn[0] and drawn == [drawn[0], drawn[0] + 1, drawn[0] + 2]

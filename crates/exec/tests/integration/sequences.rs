@@ -125,6 +125,17 @@ async fn a_batch_needs_one_request_and_leaves_no_value_unused() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_call_below_more_than_eight_functions_asks_for_each_row() {
+    let (cluster, [_, mut far, _]) = Cluster::new("").await;
+    for (depth, last, asked) in [(8, "4", vec![3_u64]), (9, "7", vec![1, 1, 1])] {
+        let call = format!("{}nextval('s'){}", "abs(".repeat(depth), ")".repeat(depth));
+        let rows = far.rows(&format!("SELECT {call} FROM generate_series(1, 3)")).await;
+        assert_eq!(rows[2][0].as_deref(), Some(last));
+        assert_eq!(cluster.asked(), asked, "{depth}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn waiting_calls_share_a_request() {
     let (cluster, mut clients) = Cluster::new("").await;
     assert_eq!(clients[1].one(NEXT).await, "2");
@@ -261,6 +272,30 @@ async fn a_server_that_resigns_leaves_no_gap() {
     assert_eq!(in_turn(&mut clients, 2).await, "2 3");
     cluster.nodes[0].sequences.resign().await.unwrap();
     assert_eq!(in_turn(&mut clients, 2).await, "4 5");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_returns_more_sequences_than_one_transaction_takes() {
+    let (cluster, [mut near, mut far, _]) = Cluster::new("").await;
+    let created: String = (0..256).map(|n| format!("CREATE SEQUENCE s{n};")).collect();
+    near.rows(&created).await;
+    near.rows("SELECT nextval(oid::regclass) FROM pg_class WHERE relkind = 'S' AND relname <> 's'").await;
+    cluster.nodes[0].sequences.resign().await.unwrap();
+    let next = far.rows("SELECT nextval(oid::regclass) FROM pg_class WHERE relkind = 'S'").await;
+    assert_eq!(next, vec![vec![Some("2".to_owned())]; 257]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_finds_no_server_fails_after_30_seconds() {
+    let (cluster, [_, mut far, _]) = Cluster::new("").await;
+    // A node that is stopping does not take over.
+    cluster.nodes[1].sequences.resign().await.unwrap();
+    *cluster.network.silent.lock() = Some(NodeId(1));
+    let began = tokio::time::Instant::now();
+    assert_eq!(far.code(NEXT).await, "57P03");
+    assert!((30..36).contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
+    *cluster.network.silent.lock() = None;
+    assert_eq!(far.one(NEXT).await, "2");
 }
 
 #[tokio::test(start_paused = true)]
