@@ -210,3 +210,20 @@ async fn a_statistics_object_needs_cluster_version_8() {
     client.rows("CREATE TABLE jobs (a int, b int); CREATE TABLE copied (LIKE jobs INCLUDING ALL)").await;
     assert_eq!(client.code("CREATE STATISTICS ON a, b FROM jobs").await, "55000");
 }
+
+#[tokio::test]
+async fn the_lists_of_common_values_of_a_table_share_one_megabyte() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    let table = "CREATE TABLE wide (a text, b text);
+        INSERT INTO wide SELECT lpad(i::text, 80, 'a'), lpad(i::text, 80, 'b') FROM generate_series(1, 4000) i";
+    client.rows(table).await;
+    for name in ["one", "two"] {
+        client.rows(&format!("CREATE STATISTICS {name} (mcv) ON a, b FROM wide")).await;
+        client.rows(&format!("ALTER STATISTICS {name} SET STATISTICS 10000")).await;
+        client.rows("ANALYZE wide").await;
+        let listed = client.one("SELECT sum(cardinality(most_common_freqs)) FROM pg_stats_ext").await;
+        // A combination takes about 280 bytes.
+        assert!((3000..4000).contains(&listed.parse::<u32>().unwrap()), "{name}: {listed}");
+    }
+}
