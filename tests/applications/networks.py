@@ -1,12 +1,14 @@
 """NetBox, which keeps trees in `ltree` columns with triggers, and addresses in `inet` and `cidr` columns."""
 
 import concurrent.futures
+from collections.abc import Callable
 from typing import Any
 
-from applications.run import SECONDS_MAX, Client, Run, expect, free_port
+from applications.run import SECONDS_MAX, Client, Failed, Run, expect, free_port
 from applications.servers import PASSWORD
 
 CLIENTS = 4
+RETRIES_MAX = 5
 
 
 def netbox(run: Run) -> None:
@@ -48,13 +50,24 @@ def listed(api: Client, query: str, *fields: str) -> list[Any]:
     return rows if len(fields) > 1 else [value for value, in rows]
 
 
+def retried(call: Callable[..., Any], *arguments: object, **fields: object) -> Any:
+    """A move of a subtree can deadlock with an insert into it, on PostgreSQL too. NetBox then rolls back, and asks for a retry."""
+    for _ in range(RETRIES_MAX):
+        try:
+            return call(*arguments, **fields)
+        except Failed as failure:
+            if " answered 500: " not in str(failure) or "The hierarchy was modified concurrently; please retry." not in str(failure):
+                raise
+    return call(*arguments, **fields)
+
+
 def regions(api: Client) -> int:
     """Clients add to a subtree while another moves it. Returns a site in it."""
     europe, nordics = (create(api, "dcim/regions", name) for name in ("Europe", "Nordics"))
     norway = create(api, "dcim/regions", "Norway", parent=europe)
     with concurrent.futures.ThreadPoolExecutor(CLIENTS) as clients:
-        districts = [clients.submit(create, api, "dcim/regions", name, parent=norway) for name in ("Viken", "Agder", "Troms")]
-        api("PATCH", f"/api/dcim/regions/{norway}/", {"parent": nordics})
+        districts = [clients.submit(retried, create, api, "dcim/regions", name, parent=norway) for name in ("Viken", "Agder", "Troms")]
+        retried(api, "PATCH", f"/api/dcim/regions/{norway}/", {"parent": nordics})
     site = create(api, "dcim/sites", "Oslo", region=districts[0].result())
     expect(listed(api, "dcim/regions/", "name", "_depth", "site_count"),
            [("Europe", 0, 0), ("Nordics", 0, 1), ("Norway", 1, 1), ("Agder", 2, 0), ("Troms", 2, 0), ("Viken", 2, 1)])
