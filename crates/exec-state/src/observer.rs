@@ -125,6 +125,11 @@ impl Observer {
         self.sees_cluster() || self.rights.user.role.id.0 == key.role
     }
 
+    /// The value for [`history::Query::roles`].
+    pub fn visible_roles(&self) -> Option<Vec<u32>> {
+        crate::past_visibility::visible_roles(&self.rights.user)
+    }
+
     /// What it may see of a record of the history.
     pub fn visible(&self, record: history::Record) -> Option<history::Record> {
         let has_role = |role: u32| self.rights.user.has_role(DescriptorId(role));

@@ -3,13 +3,13 @@
 use std::ops::RangeInclusive;
 
 use base::NodeId;
+use catalog::DescriptorId;
 use catalog::access::Privileges;
-use catalog::{DescriptorId, system};
 use datum::Result;
 use history::{Kind, Query, Record};
 use proto::BoxFuture;
 
-use crate::past_visibility::{view_of_present, visible};
+use crate::past_visibility::{view_of_present, visible, visible_roles};
 use crate::state::StatementSession;
 
 /// A scan of a view has at most so many records, because they all are in memory at once.
@@ -42,13 +42,15 @@ impl HistoryFilter {
             if let Some(view) = view_of_present(kind) {
                 session.rights.require(DescriptorId(view.oid), Privileges::SELECT)?;
             }
-            let sees_all = session.rights.user.has_role(system::READ_ALL_STATS);
+            let roles = visible_roles(&session.rights.user);
+            let sees_all = roles.is_none();
             if times.is_empty() || (kind == Kind::Metrics && !sees_all) {
                 return Ok(Vec::new());
             }
             let _turn = if sees_all { None } else { Some(session.node.past_scan.lock().await) };
             let (from, to) = times.into_inner();
-            let all = session.node.history(Query { kind, from, to, query_id, limit: RECORDS_MAX + 1 }).await;
+            let query = Query { kind, from, to, query_id, roles, limit: RECORDS_MAX + 1 };
+            let all = session.node.history(query).await;
             session.warn_of(&all.missing, "its history is missing, or a part of it");
             let excess = all.found.len().saturating_sub(RECORDS_MAX);
             if excess > 0 {

@@ -8,6 +8,7 @@
 //! | statements, samples, executions, events of sessions | those of the roles whose rights it has | pg_stat_activity |
 //! | the blocker in such a record | who it is; what it does only with the rights of its role | pg_stat_activity |
 
+use catalog::access::Authority;
 use catalog::system_tables::SystemTable;
 use catalog::system_tables::statistics::{PG_STAT_ACTIVITY, PG_STAT_STATEMENTS};
 use history::{Blocker, Kind, Record};
@@ -21,6 +22,12 @@ pub fn view_of_present(kind: Kind) -> Option<&'static SystemTable> {
     }
 }
 
+/// The roles whose records a reader sees; `None` if it sees all records. Nodes apply this before the limit of a read.
+pub(crate) fn visible_roles(reader: &Authority) -> Option<Vec<u32>> {
+    let sees_all = reader.has_role(catalog::system::READ_ALL_STATS);
+    (!sees_all).then(|| reader.roles.iter().map(|role| role.0).collect())
+}
+
 /// The record without what the reader may not see, or `None` if it may see nothing of it.
 ///
 /// `sees_all`: the reader has the rights of pg_read_all_stats. `has_role`: it has those of the role with this OID.
@@ -29,12 +36,11 @@ pub fn visible(mut record: Record, sees_all: bool, has_role: &dyn Fn(u32) -> boo
     if sees_all {
         return Some(record);
     }
-    let (role, blocker) = match &mut record {
-        Record::Metrics(_) => return None,
-        Record::Statement(interval) => (interval.role, None),
-        Record::Session(sample) => (sample.client.role, sample.blocker.as_mut()),
-        Record::Execution(execution) => (execution.client.role, execution.blocker.as_mut()),
-        Record::Event(event) => (event.client.as_ref()?.role, None),
+    let role = record.role()?;
+    let blocker = match &mut record {
+        Record::Session(sample) => sample.blocker.as_mut(),
+        Record::Execution(execution) => execution.blocker.as_mut(),
+        Record::Metrics(_) | Record::Statement(_) | Record::Event(_) => None,
     };
     if let Some(blocker) = blocker.filter(|blocker| !has_role(blocker.client.role)) {
         let client = std::mem::take(&mut blocker.client);

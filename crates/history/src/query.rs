@@ -15,6 +15,8 @@ pub struct Query {
     pub to: i64,
     /// Only records of the statement with this fingerprint. Metrics and events have none.
     pub query_id: Option<u64>,
+    /// Only records of the roles with these OIDs. See [`Record::role`].
+    pub roles: Option<Vec<u32>>,
     /// If more records match, the answer has the newest ones.
     pub limit: usize,
 }
@@ -31,5 +33,6 @@ impl Query {
         record.kind() == self.kind
             && (self.from..=self.to).contains(&record.at())
             && (self.query_id.is_none() || self.query_id == query_id)
+            && self.roles.as_ref().is_none_or(|roles| record.role().is_some_and(|role| roles.contains(&role)))
     }
 }

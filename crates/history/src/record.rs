@@ -57,6 +57,22 @@ impl Record {
             Record::Event(record) => record.at,
         }
     }
+
+    /// The OID of the role whose work it shows. Metrics and the events of nodes have none.
+    pub fn role(&self) -> Option<u32> {
+        match self {
+            Record::Metrics(_) => None,
+            Record::Statement(record) => Some(record.role),
+            Record::Session(record) => Some(record.client.role),
+            Record::Execution(record) => Some(record.client.role),
+            Record::Event(record) => record.client.as_ref().map(|client| client.role),
+        }
+    }
+
+    /// Its approximate size in memory. The encoded size stands for its texts.
+    pub fn memory_bytes(&self) -> u64 {
+        (size_of::<Record>() + postcard::experimental::serialized_size(self).unwrap_or(0)) as u64
+    }
 }
 
 /// The main metrics of a node. Counts are those of the interval, and the other values those of its end.

@@ -133,6 +133,7 @@ impl Node {
                 from: 0,
                 to: i64::MAX,
                 query_id: Some(query_id),
+                roles: None,
                 limit: usize::MAX,
             };
             outline_in(self.history_here(query).await, database, plan_id)

@@ -1,6 +1,10 @@
 //! The views of the history at one node. `tests/on_call` has the tests with several nodes.
 
-use history::{Blocker, Event, Execution, Metrics, Record, SessionSample, StatementInterval};
+use std::sync::Arc;
+
+use history::{
+    Blocker, Config, Event, Execution, History, Metrics, Record, SessionSample, StatementInterval,
+};
 
 use crate::support::{Client, World};
 
@@ -92,4 +96,31 @@ async fn a_role_sees_its_own_past_and_only_the_name_of_another_blocker() {
     assert_eq!(seen(&mut ann).await, "1 2 2 2 3");
     root.rows("REVOKE SELECT ON pg_stat_activity FROM PUBLIC").await;
     assert_eq!(ann.code("SELECT * FROM holdfast_session_history").await, "42501");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_scan_has_the_newest_100_000_records_that_its_role_sees() {
+    let world = World::with(|config| config.secure = true).await;
+    let mut root = world.client().await;
+    root.rows("CREATE USER ann").await;
+    let of_ann = session_of(&mut root, "ann", 1).await;
+    let mut ann = world.login("ann").await.unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let config = Config { folder: dir.path().to_owned(), bytes_max: 64 << 20, keys: Vec::new() };
+    let store = Arc::new(History::new(world.node.env.clone(), &world.node.metrics, config, || true));
+    world.node.set_history(store.clone());
+    store.record(Record::Event(Event { client: Some(of_ann), ..Event::default() }));
+    for at in 1..=100_001_i64 {
+        store.record(Record::Event(Event { at, ..Event::default() }));
+        if at % 4000 == 0 {
+            store.flush().await;
+        }
+    }
+    let query = "SELECT count(*), count(pid) AS of_ann FROM holdfast_event_history";
+    assert_eq!(ann.run(query).await, "count|of_ann\n1|1\n(1 row)\n");
+    let all = root.run(query).await;
+    assert!(
+        all.contains("the history is cut to its newest records") && all.contains("\n100000|0\n"),
+        "{all}"
+    );
 }

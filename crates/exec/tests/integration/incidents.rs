@@ -14,7 +14,7 @@ async fn with_history() -> World {
 }
 
 async fn records(world: &World, kind: Kind) -> Vec<Record> {
-    let query = Query { kind, from: 0, to: i64::MAX, query_id: None, limit: 1000 };
+    let query = Query { kind, from: 0, to: i64::MAX, query_id: None, roles: None, limit: 1000 };
     world.node.history(query).await.found.into_iter().map(|(_, record)| record).collect()
 }
 

@@ -16,7 +16,7 @@ pub async fn interval_of(world: &World, text: &str) -> Vec<StatementInterval> {
     let from = world.node.now();
     world.node.close_statement_interval(Duration::from_secs(10));
     let query_id = Some(query_id(text));
-    let query = Query { kind: Kind::Statement, from, to: i64::MAX, query_id, limit: 100 };
+    let query = Query { kind: Kind::Statement, from, to: i64::MAX, query_id, roles: None, limit: 100 };
     let statement = |record: Record| match record {
         Record::Statement(interval) => Some(interval),
         _ => None,

@@ -55,6 +55,7 @@ async fn queries_are_right_although_the_clock_steps_back() {
             from,
             to: from + rng.below(100) as i64,
             query_id: Some(rng.below(6)).filter(|id| *id < 3),
+            roles: None,
             limit: rng.below(80) as usize,
         };
         let expected: Vec<Record> = recorded.iter().filter(|it| query.matches(it)).cloned().collect();

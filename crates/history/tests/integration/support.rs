@@ -31,7 +31,7 @@ pub async fn write(history: &History, at: i64) {
 }
 
 pub fn all(kind: Kind) -> Query {
-    Query { kind, from: i64::MIN, to: i64::MAX, query_id: None, limit: usize::MAX }
+    Query { kind, from: i64::MIN, to: i64::MAX, query_id: None, roles: None, limit: usize::MAX }
 }
 
 /// The moments of a complete answer.

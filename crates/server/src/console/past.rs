@@ -63,7 +63,15 @@ impl Past {
                 gaps.push(warning(format!("The {name} need the privilege SELECT on {view}.")));
             } else {
                 asked.push((name, limit));
-                reads.push(sql.history(Query { kind, from: window.from, to: window.to, query_id, limit }));
+                let roles = visit.observer.visible_roles();
+                reads.push(sql.history(Query {
+                    kind,
+                    from: window.from,
+                    to: window.to,
+                    query_id,
+                    roles,
+                    limit,
+                }));
             }
         }
         let answers = join_all(reads).await;
