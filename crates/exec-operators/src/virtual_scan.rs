@@ -96,6 +96,9 @@ impl Operator for VirtualScan<'_> {
                     super::history_filter::narrow(&mut filter, table.table, condition, cx);
                 }
                 report.history = filter.gather(&session).await?;
+                // The records count until their rows do.
+                let bytes: u64 = report.history.iter().map(|(_, record)| record.memory_bytes()).sum();
+                self.memory = Some(cx.state.memory.reserve(bytes).map_err(out_of_memory)?);
             }
             let batch = (table.rows)(&VirtualContext {
                 catalog,

@@ -81,6 +81,7 @@ fn merge(answers: Gathered<Vec<(NodeId, Excerpt)>>, limit: usize) -> Gathered<Ve
     found.sort_by_key(|(node, record)| (record.at(), *node));
     let surplus = found.len().saturating_sub(limit);
     found.drain(..surplus);
+    found.shrink_to_fit();
     Gathered { found, missing }
 }
 

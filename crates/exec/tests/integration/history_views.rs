@@ -124,3 +124,28 @@ async fn a_scan_has_the_newest_100_000_records_that_its_role_sees() {
         "{all}"
     );
 }
+
+#[tokio::test]
+async fn the_records_of_a_scan_count_as_memory_of_its_statement() {
+    let world = World::with(|config| config.secure = true).await;
+    let mut root = world.client().await;
+    root.rows("CREATE USER ann").await;
+    root.rows("ALTER ROLE ann SET memory_limit = '1MB'").await;
+    let role = session_of(&mut root, "ann", 1).await.role;
+    let mut ann = world.login("ann").await.unwrap();
+    exec::testing::keep_history(&world.node);
+    for query_id in 1..=200 {
+        // No column shows the outline, so the rows are small.
+        let outline = vec![0; 10_000];
+        world.node.record(Record::Statement(StatementInterval {
+            role,
+            query_id,
+            outline,
+            ..Default::default()
+        }));
+    }
+    let all = "SELECT count(*) FROM holdfast_statement_history";
+    assert_eq!(ann.code(all).await, "53400");
+    assert_eq!(ann.one(&format!("{all} WHERE queryid = 7::int8")).await, "1");
+    assert_eq!(root.one(all).await, "200");
+}
