@@ -49,6 +49,7 @@ mod lower_join;
 mod lower_order;
 mod lower_window;
 mod negation;
+mod occurrences;
 mod or_conditions;
 mod outer_joins;
 mod padding;
@@ -113,6 +114,7 @@ pub(crate) struct Planner<'a> {
     sampled: RefCell<Vec<(Expr, Option<f64>)>>,
     /// Results of [`Planner::counted`] for tables with partitions or children.
     counted_in_members: RefCell<HashMap<(catalog::DescriptorId, catalog::ColumnId), Option<(f64, f64)>>>,
+    occurrences: RefCell<occurrences::Occurrences>,
     objects: statistics_objects::StatisticsObjects,
     /// The statement writes or locks.
     writes: bool,
@@ -163,9 +165,9 @@ impl Planner<'_> {
 
     /// The use of a table whose scan has these columns.
     fn relation(&self, table: catalog::DescriptorId, cols: &[ColId]) -> Relation {
-        let earlier = cols.first().and_then(|first| self.cols.get(..=*first as usize)?.split_last());
-        let count = earlier.map_or(0, |(own, all)| all.iter().filter(|it| it.origin == own.origin).count());
-        Relation { table, occurrence: count as u32 }
+        let occurrence =
+            cols.first().map_or(0, |first| self.occurrences.borrow_mut().before(&self.cols, *first));
+        Relation { table, occurrence }
     }
 
     fn count_reads(&mut self, expr: &Expr) {
@@ -287,6 +289,7 @@ fn apply_rules(
         cte_estimates: Vec::new(),
         sampled: RefCell::default(),
         counted_in_members: RefCell::default(),
+        occurrences: RefCell::default(),
         objects: statistics_objects::StatisticsObjects::default(),
         writes,
         next_cte: 0,
