@@ -162,3 +162,16 @@ def test_an_encrypted_history_shows_no_name_and_follows_a_new_key(start, tmp_pat
         node.flags = [f"--encryption-key-file={new}"]
     node.start()
     assert node.sql(f"SELECT count(*) FROM holdfast_event_history WHERE strpos(detail, '{MARK}') > 0") == [(1,)]
+
+
+def test_changes_of_external_connections_are_events_without_their_urls(fresh_node):
+    for statement in [
+        "CREATE EXTERNAL CONNECTION vault AS 'nodelocal://1/hush'",
+        "CREATE EXTERNAL CONNECTION IF NOT EXISTS vault AS 'nodelocal://1/hush'",
+        "ALTER EXTERNAL CONNECTION vault AS 'nodelocal://1/hush'",
+        "DROP EXTERNAL CONNECTION vault",
+        "DROP EXTERNAL CONNECTION IF EXISTS vault",
+    ]:
+        fresh_node.sql(statement)
+    details = [detail for _, detail in events(fresh_node, "schema changed")]
+    assert details == [f'{verb} EXTERNAL CONNECTION "vault"' for verb in ("CREATE", "ALTER", "DROP")]

@@ -79,7 +79,9 @@ impl Session {
     /// A statement has run as DDL. Its writes begin at position `first` of the transaction's written descriptors.
     pub(in crate::session) fn note_ddl(&mut self, statement: &Statement, prepared: &Prepared, first: usize) {
         let (Some(tx), Some(parsed)) = (&mut self.tx, &prepared.parsed) else { return };
-        if self.node.keeps_history() && matches!(parsed.kind(), StatementKind::Ddl(_)) {
+        let is_ddl =
+            matches!(parsed.kind(), StatementKind::Ddl(_)) || matches!(statement, Statement::Reindex(_));
+        if self.node.keeps_history() && is_ddl {
             let kind = match statement {
                 Statement::AlterRoleSet { .. }
                 | Statement::AlterDatabase { change: AlterDatabase::Set(..), .. } => "setting changed",

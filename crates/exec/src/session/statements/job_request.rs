@@ -178,22 +178,25 @@ impl JobRequest {
                 done
             }
             C::CreateConnection(if_exists) => {
-                if !node
+                if node
                     .external_connections()?
                     .create_connection(self.connection()?, self.url()?, *if_exists)
                     .await?
                 {
+                    self.record_connection_change(command)?;
+                } else {
                     self.note_existing("external connection")?;
                 }
                 done
             }
             C::AlterConnection => {
                 node.external_connections()?.alter_connection(self.connection()?, self.url()?).await?;
+                self.record_connection_change(command)?;
                 done
             }
             C::DropConnection { if_exists } => {
                 let dropped = node.external_connections()?.drop_connection(self.connection()?).await;
-                self.skip_missing(dropped, *if_exists)?;
+                self.skip_missing(dropped.and_then(|()| self.record_connection_change(command)), *if_exists)?;
                 done
             }
             C::SetClusterSetting(name) => {
@@ -372,6 +375,13 @@ impl JobRequest {
 
     fn connection(&self) -> Result<String> {
         self.name(Argument::Name)?.ok_or_else(|| Error::internal("an external connection has no name"))
+    }
+
+    /// The event has no URL, because even its path can be a secret.
+    fn record_connection_change(&self, command: &JobCommand) -> Result<()> {
+        let detail = format!("{} {:?}", command.tag(), self.connection()?);
+        self.session.node.record_event("schema changed", detail, Some(self.session.shared.client()));
+        Ok(())
     }
 
     /// A name may come as a string, which the lexer has not cut to the length of a name.
