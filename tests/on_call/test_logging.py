@@ -147,6 +147,25 @@ def test_a_deadlock_is_logged_with_both_statements(alone, lock):
     assert line["cycle"].count("blocked by process") == 2
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("lock", ["LOCK TABLE t{}", "SELECT pg_advisory_xact_lock({})"])
+def test_a_victim_names_its_blocker_if_another_node_finds_the_deadlock(cluster, lock):
+    nodes = cluster(2, flags=["--log-json"])
+    nodes[0].sql("CREATE TABLE t1 (); CREATE TABLE t2 ()")
+    with ThreadPoolExecutor() as pool, connect(nodes[0]) as victim, connect(nodes[1]) as other:
+        pid = victim.info.backend_pid
+        victim.execute("SET deadlock_timeout = 100")
+        for c, first in ((victim, 1), (other, 2)):
+            c.execute("BEGIN")
+            c.execute(lock.format(first))
+        waiting = pool.submit(fails, victim, lock.format(2))
+        wait_for(nodes[0], "still waiting for a lock", pid)
+        # The node of the wait that closes the cycle searches first.
+        other.execute(lock.format(1))
+        waiting.result()
+        assert wait_for(nodes[0], "deadlock detected", pid)["blocker"] == other.info.backend_pid
+
+
 def test_a_flood_of_errors_is_counted_and_hides_no_timeout(start):
     node = start(flags=["--log-json"])
     with connect(node) as c:
