@@ -224,6 +224,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_database_has_256_pins_and_a_cluster_2_mb_of_them() {
+        let store = |pins: &mut Vec<StoredPin>, database: u32, query_id: u64, bytes: usize| {
+            let (outline, pinned_by) = (vec![0; bytes], String::new());
+            let new = StoredPin { database, query_id, plan_id: 1, outline, pinned_at: 0, pinned_by };
+            replace(pins, (database, query_id), Some(new)).map_err(|error| error.code())
+        };
+        let mut pins = Vec::new();
+        for query_id in 0..256 {
+            assert_eq!(store(&mut pins, 1, query_id, 0), Ok(()));
+        }
+        assert_eq!(store(&mut pins.clone(), 1, 256, 0), Err("54000"));
+        assert_eq!(store(&mut pins, 1, 7, 0), Ok(()), "it replaces a pin");
+        assert_eq!(store(&mut pins, 2, 1, 2 << 20), Ok(()), "it is in another database");
+        assert_eq!(store(&mut pins, 3, 1, 1), Err("54000"));
+    }
+
+    #[test]
     fn a_node_that_has_searched_a_part_of_its_history_may_know_the_plan() {
         let without =
             |is_partial: bool| outline_in(history::Excerpt { records: Vec::new(), is_partial }, 1, 1);

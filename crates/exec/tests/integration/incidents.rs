@@ -136,3 +136,29 @@ async fn only_committed_changes_of_the_shared_catalog_are_events() {
     ];
     assert_eq!(events, expected);
 }
+
+#[tokio::test(start_paused = true)]
+async fn of_more_than_32_sessions_the_oldest_and_the_waiting_are_sampled() {
+    let world = with_history().await;
+    let mut waiter = world.client().await;
+    waiter.rows("CREATE TABLE stock (k int PRIMARY KEY); INSERT INTO stock VALUES (1)").await;
+    waiter.rows("SET lock_timeout = '2s'").await;
+    let mut idle = Vec::new();
+    for _ in 0..40 {
+        let mut client = world.client().await;
+        client.rows("BEGIN").await;
+        client.rows(if idle.is_empty() { "SELECT k FROM stock FOR UPDATE" } else { "SELECT 1" }).await;
+        idle.push(client);
+    }
+    let look = async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        world.node.sample_sessions().await;
+    };
+    let (code, ()) = tokio::join!(waiter.code("SELECT k FROM stock FOR UPDATE"), look);
+    assert_eq!(code, "55P03");
+    let pid = |record| if let Record::Session(sample) = record { Some(sample.client.pid) } else { None };
+    let mut sampled: Vec<i32> = records(&world, Kind::Session).await.into_iter().filter_map(pid).collect();
+    sampled.sort_unstable();
+    let expected = [&waiter].into_iter().chain(&idle[..31]).map(|it| it.session.shared().client().pid);
+    assert_eq!(sampled, expected.collect::<Vec<i32>>());
+}
