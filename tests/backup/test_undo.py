@@ -40,6 +40,18 @@ def test_the_history_follows_partitions_and_renames(single, options):
     assert deletions("nothing") == []
 
 
+def test_the_history_reads_many_backups_in_the_folder_of_another_node(three):
+    """The reads of later manifests kept all turns at that node, and the read of the first descriptors waited for one."""
+    near, far, _ = three()
+    url = f"'nodelocal://{near.id}/b'"
+    run(near, "CREATE TABLE t (id int PRIMARY KEY)")
+    run(near, f"BACKUP INTO {url}")
+    for n in range(10):
+        run(near, f"INSERT INTO t VALUES ({n})")
+        run(near, f"BACKUP INTO LATEST IN {url}")
+    assert [event.rows_written for event in run(far, f"SHOW BACKUP HISTORY FOR TABLE t IN {url}")] == [1] * 10
+
+
 def test_the_notes_for_a_slot_do_not_count_as_deleted_rows(single):
     node = single()
     run(node, "CREATE TABLE t (id int PRIMARY KEY, n int)")

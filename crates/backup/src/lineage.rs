@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use backup_files::{Collection, Entry, Error, LayerName};
 use base::Timestamp;
 use catalog::{Descriptor, DescriptorId, encoding, keys};
-use futures::{StreamExt as _, stream};
+use futures::future::join_all;
 
 pub(crate) const MANIFESTS_AT_ONCE: usize = 64;
 
@@ -54,26 +54,27 @@ impl Lineage {
         let mut chains = BTreeSet::new();
         // The later full backups of a chain repeat what its increments have.
         layers.retain(|layer| !wanted.is_empty() && (!layer.is_full() || chains.insert(layer.chain.clone())));
-        let mut layers = stream::iter(layers)
-            .map(|name| async move { collection.layer(&name).await })
-            .buffered(MANIFESTS_AT_ONCE);
-        while let Some(layer) = layers.next().await {
-            let layer = match layer {
-                Err(
-                    Error::Missing(_)
-                    | Error::NotEncrypted(_)
-                    | Error::PassphraseNeeded
-                    | Error::WrongPassphrase,
-                ) => continue,
-                layer => layer?,
-            };
-            let entries = match collection.catalog_versions(&layer).await {
-                // It has expired meanwhile.
-                Err(Error::Missing(_)) => continue,
-                entries => entries?,
-            };
-            for entry in entries.iter().rev() {
-                timeline.add(layer.manifest.cluster, &layer.manifest.name.chain, entry);
+        for names in layers.chunks(MANIFESTS_AT_ONCE) {
+            // No request may stay unfinished while the descriptors are read: it would keep its turn at the store.
+            let manifests = join_all(names.iter().map(|name| collection.layer(name))).await;
+            for layer in manifests {
+                let layer = match layer {
+                    Err(
+                        Error::Missing(_)
+                        | Error::NotEncrypted(_)
+                        | Error::PassphraseNeeded
+                        | Error::WrongPassphrase,
+                    ) => continue,
+                    layer => layer?,
+                };
+                let entries = match collection.catalog_versions(&layer).await {
+                    // It has expired meanwhile.
+                    Err(Error::Missing(_)) => continue,
+                    entries => entries?,
+                };
+                for entry in entries.iter().rev() {
+                    timeline.add(layer.manifest.cluster, &layer.manifest.name.chain, entry);
+                }
             }
         }
         Ok(timeline.lineage(wanted))

@@ -36,7 +36,8 @@ pub(super) struct RemoteFolder {
     pub peers: Peers,
     pub node: NodeId,
     pub path: String,
-    /// One for each piece on its way, shared by all stores of that node.
+    /// One for each piece on its way, shared by all stores of that node. A call that is no longer polled keeps its
+    /// permit, so its caller must not wait for another call meanwhile.
     pub permits: Arc<Semaphore>,
 }
 
