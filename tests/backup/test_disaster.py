@@ -63,8 +63,10 @@ def test_a_dropped_table_and_a_lost_cluster_come_back(three, single, folder, sto
     with load(nodes) as commits:
 
         def more_commits():
-            wanted = commits() + 100
-            eventually(lambda: commits() > wanted)
+            # Each commit has its own deadline: a busy machine is slow, but only a load that stands still is a fault.
+            first = commits()
+            for count in range(first, first + 100):
+                eventually(lambda count=count: commits() > count, what="a commit")
 
         run(nodes[1], f"CREATE SCHEDULE s FOR BACKUP INTO '{url}' WITH revision_history, {key} RECURRING '@every 1s' FULL BACKUP '@every 4s'")
         eventually(lambda: one(nodes[2], "SHOW SCHEDULES").moment)
