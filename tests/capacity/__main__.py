@@ -1,22 +1,26 @@
 """`python -m capacity BINARY`, in `tests`: see `--help`, and docs/operate/scaling.md."""
 
 import argparse
+import math
 import os
 import pathlib
 import signal
+import statistics
 import sys
+import time
 
 from bench.arguments import numbers, positive, program, some_of
-from harness import Broken, Missing, cluster
+from harness import Broken, Missing, cluster, plot
 from harness.cpu_limit import CORES_MIN
 
-from . import plot
 from .loaded_cluster import WORKLOADS, Measurement, Workload, under_load
 
 HEADER = "| workload | nodes | a second | efficiency | CPU ms each | least and most busy node | retries |\n|---|---|---|---|---|---|---|"
+# The seconds between two points of the plot, at most.
+STEP = 5
 
 
-def parse() -> argparse.Namespace:
+def parse(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m capacity", description="Measures a cluster that grows under full load. Needs root.")
     add = parser.add_argument
     add("binary", type=program)
@@ -25,10 +29,10 @@ def parse() -> argparse.Namespace:
     add("--cores", type=float, default=0.15, help="of each node (%(default)s)")
     add("--settle", type=positive, default=60, metavar="SECONDS", help="of load at each size before it is measured (%(default)s)")
     add("--seconds", type=positive, default=10, help="of one measurement (%(default)s)")
-    add("--plot", type=pathlib.Path, metavar="FILE", help="write the rates there as SVG")
+    add("--plot", type=pathlib.Path, metavar="FILE", help="write the rates over time there as SVG")
     add("--caption", default="", metavar="TEXT", help="for the plot, such as the build and the machine")
     add("--keep", type=pathlib.Path, metavar="DIR", help="keep the logs and data of the nodes there")
-    options = parser.parse_args()
+    options = parser.parse_args(words)
     if options.nodes != sorted(set(options.nodes)) or options.nodes[0] < 3:
         parser.error("--nodes needs ascending numbers, from 3 up")
     # The clients need CPU time too.
@@ -40,42 +44,66 @@ def parse() -> argparse.Namespace:
     return options
 
 
-def measure(workload: Workload, options: argparse.Namespace) -> list[Measurement]:
-    points: list[Measurement] = []
+def measure(workload: Workload, options: argparse.Namespace) -> plot.Lines:
+    """Prints a row for each size. Returns the rate over time, and what it would be in proportion to the smallest cluster."""
+    rates: list[tuple[float, float]] = []
+    proportional: list[tuple[float, float]] = []
     with cluster(options.nodes[0], binary=options.binary, cores=options.cores, folder=options.keep) as nodes, under_load(nodes, workload) as loaded:
+        begun = time.monotonic()
+
+        def minutes() -> float:
+            return (time.monotonic() - begun) / 60
+
+        def watch(seconds: int) -> Measurement:
+            count, steps = math.ceil(seconds / STEP), []
+            for _ in range(count):
+                steps.append(loaded.measure(seconds / count))
+                rates.append((minutes(), steps[-1].per_second))
+            return Measurement(statistics.mean(step.per_second for step in steps),
+                               [statistics.mean(node) for node in zip(*(step.used_cores for step in steps))])
+
+        rate_of_node = 0.0
         for count in options.nodes:
+            grown_at = minutes()
             loaded.grow(count)
-            loaded.measure(options.settle)
-            point = loaded.measure(options.seconds)
+            watch(options.settle)
+            point = watch(options.seconds)
             if not point.per_second:
                 raise Broken(f"{count} nodes have completed no transaction")
-            points.append(point)
-            efficiency = (point.per_second / count) / (points[0].per_second / points[0].nodes)
+            rate_of_node = rate_of_node or point.per_second / count
+            proportional += [(minute, rate_of_node * count) for minute in (grown_at, minutes())]
+            efficiency = point.per_second / count / rate_of_node
             cpu_ms = 1000 * sum(point.used_cores) / point.per_second
             busy = " to ".join(f"{100 * pick(point.used_cores) / options.cores:.0f}" for pick in (min, max))
             retries = sum(load.progress().retries for load in loaded.loads)
             print(f"| {workload.title} | {count} | {point.per_second:,.0f} | {efficiency:.2f} | {cpu_ms:.2f} | {busy} % | {retries} |", flush=True)
-    return points
+    return {"measured": rates, "in proportion": proportional}
+
+
+def run(options: argparse.Namespace) -> None:
+    print(HEADER, flush=True)
+    panels: dict[str, plot.Lines] = {}
+    caption = f"{', then '.join(map(str, options.nodes))} nodes with {options.cores:g} cores each. {options.caption}".strip()
+    for name in options.workloads:
+        panels[f"{WORKLOADS[name].title}, a second"] = measure(WORKLOADS[name], options)
+        if options.plot:
+            options.plot.write_text(plot.draw(panels, caption), encoding="utf-8")
+    print("\nNo transaction has failed, and the data is consistent.")
 
 
 def main() -> int:
-    options = parse()
+    options = parse(sys.argv[1:])
     # As Ctrl-C: the nodes are stopped, and their data and cgroups removed.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    print(HEADER, flush=True)
-    results: dict[str, list[Measurement]] = {}
     try:
-        for name in options.workloads:
-            results[WORKLOADS[name].title] = measure(WORKLOADS[name], options)
-            if options.plot:
-                options.plot.write_text(plot.draw(results, f"{options.cores:g} cores for each node. {options.caption}".strip()))
+        run(options)
     except (Broken, Missing) as error:
         print(f"FAILED: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
         return 130
-    print("No transaction has failed, and the data is consistent.")
     return 0
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

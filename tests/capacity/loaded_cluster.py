@@ -38,10 +38,6 @@ class Measurement:
     # The cores that each node has used.
     used_cores: list[float]
 
-    @property
-    def nodes(self) -> int:
-        return len(self.used_cores)
-
 
 class LoadedCluster:
     def __init__(self, nodes: Cluster, workload: Workload) -> None:

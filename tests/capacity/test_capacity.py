@@ -4,10 +4,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from harness import eventually
+from harness import eventually, plot
 
-from . import plot
-from .loaded_cluster import WORKLOADS, Measurement, under_load
+from .loaded_cluster import WORKLOADS, under_load
 
 CORES = 0.15
 
@@ -24,8 +23,7 @@ def test_nodes_added_under_full_load_raise_the_rate_and_no_statement_fails(clust
 
 
 def test_the_plot_has_axes_from_zero():
-    points = [Measurement(1000, [0.1] * 3), Measurement(1500, [0.1] * 9)]
-    drawn = ElementTree.fromstring(plot.draw({"a < b": points}, "caption"))
-    heights = [plot.BOTTOM - float(circle.get("cy")) for circle in drawn.findall(".//{*}circle")]
-    assert heights == [(plot.BOTTOM - plot.TOP) / 3, (plot.BOTTOM - plot.TOP) / 2]
-    assert {"a < b", "1,500", "9"} <= set(drawn.itertext())
+    drawn = ElementTree.fromstring(plot.draw({"a < b": {"rate": [(1, 2500), (2, 5000)], "no values": []}}, "caption"))
+    middle = f"{(plot.LEFT + plot.RIGHT) / 2},{(plot.TOP + plot.BOTTOM) / 2}"
+    assert [line.get("points") for line in drawn.findall(".//{*}polyline")] == ["", f"{middle} {plot.RIGHT:.1f},{plot.TOP:.1f}"]
+    assert {"a < b", "0", "5,000", "2", "caption"} <= set(drawn.itertext())

@@ -1,15 +1,15 @@
 """Writes the verdict of a run as text, and as a page that needs no other file."""
 
-import math
 import pathlib
 from collections.abc import Iterable
 from html import escape
+
+from harness.plot import COLOURS, ticks
 
 from .journal import Recording, clock, read
 from .quantities import Level, Quantity, quantities
 from .verdict import Verdict, judge
 
-COLOURS = ["#0072b2", "#e69f00", "#009e73", "#cc79a7"]
 # The area of a plot's lines.
 LEFT, RIGHT, TOP, BOTTOM = 55, 385, 10, 150
 STYLE = """
@@ -102,10 +102,3 @@ def plot(quantity: Quantity, recording: Recording) -> str:
         points = " ".join(f"{x(at)},{y(value)}" for at, value in series)
         parts.append(f'<polyline points="{points}" fill="none" stroke="{colour}" stroke-width="1.2"/>')
     return f'<svg viewBox="0 0 {RIGHT + 15} {BOTTOM + 25}" role="img" aria-label="{escape(quantity.title)}">{"".join(parts)}</svg>'
-
-
-def ticks(least: float, most: float) -> list[float]:
-    """About five round numbers that enclose both."""
-    power = 10 ** math.floor(math.log10((most - least) / 5))
-    step = next(power * factor for factor in (1, 2, 5, 10, 20) if 5 * power * factor >= most - least)
-    return [step * number for number in range(math.floor(least / step), math.ceil(most / step) + 1)]
