@@ -36,7 +36,7 @@ def parse() -> argparse.Namespace:
     add("--sequences", action="store_true", help="instead of workloads: inserts with an ordered serial key and with blocks, on three nodes")
     add("--idle-ranges", type=positive, default=100, metavar="N", help="that the idle stream of --streams watches (100)")
     add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling or --streams 16)")
-    add("--seconds", type=positive, help="of one run (3; with --headline 5); with --queries of thirty runs (30)")
+    add("--seconds", type=positive, help="of one run (3; with --headline 5; with --page 30); with --queries of thirty runs (30)")
     add("--pairs", type=positive, help="runs of each side (5; with --headline 2)")
     add("--rows", type=positive, help="of the large tables; upsert and transfer use a tenth (1000000; with --schema-changes 10000000)")
     add("--nodes", type=int, choices=(1, 3), help="with 3, PostgreSQL has two synchronous standbys (1; with --headline both)")
@@ -68,6 +68,7 @@ def parse() -> argparse.Namespace:
         if options.pgvector and not (options.pgvector / "initdb").exists():
             parser.error("--pgvector does not name the programs of a PostgreSQL")
         options.page, options.headline, options.clients = options.page.resolve(), True, options.clients or page.CLIENTS
+        options.seconds = options.seconds or page.SECONDS_MIN
     elif options.parts or options.pgvector:
         parser.error("--parts and --pgvector need --page")
     options.seconds = options.seconds or (headline.SECONDS_MIN if options.headline else queries.SECONDS if options.queries else 3)

@@ -19,18 +19,22 @@ from functools import partial
 
 import psycopg
 
+import capacity.__main__
 import chaos.run
+import sizing.__main__
 from chaos.faults import FAULTS
-from harness import Broken
+from harness import Missing
 
-from . import backups, comparison, cpu, large_statements, queries, schema_changes, shop, vectors
-from .headline import SECONDS_MIN, TITLES
+from . import backups, comparison, cpu, distances, large_statements, memory, queries, schema_changes, sequences, shop, tpcc, vectors
+from .headline import TITLES
 from .measure import AFTER_LOAD, Side, alternate, prepare
-from .report import figures, print_heading, print_row
-from .servers import Failed, Holdfast, Postgres
+from .report import Report, figures, print_heading, print_row
+from .servers import MEMORY_BYTES, Failed, Holdfast, Postgres
 from .workloads import WORKLOADS
 
 CLIENTS = [1, 16]
+# The default of `--seconds`, from which most other lengths follow.
+SECONDS_MIN = 30
 SLOWEST_QUERIES = 5
 FAULT_TITLES = {"kill-leader": "`kill -9`", "pause-leader": "SIGSTOP for 5 s", "isolate": "cut off from the others for 6 s",
                 "stall": "its disk stalls for 5 s", "power-leader": "power loss"}
@@ -44,37 +48,65 @@ def changed(options: argparse.Namespace, **values: object) -> argparse.Namespace
 def transactions(names: list[str], nodes: int, options: argparse.Namespace) -> None:
     """The workloads run one after the other on the same servers, with the method of `--headline`."""
     workloads = {name: WORKLOADS[name](options.rows, None) for name in names}
-    print_heading(["workload", "nodes", "clients", "ratio", "Holdfast", "PostgreSQL", "CPU time of each"])
+    print_heading(["workload", "nodes", "clients", "at", "ratio", "Holdfast", "PostgreSQL", "CPU time of each"])
     retried = 0
     with contextlib.ExitStack() as stack:
-        servers = {"Holdfast": Holdfast(stack, options.binary, nodes, None, False, one_leader=False),
-                   "PostgreSQL": Postgres(stack, options.postgres, nodes, None, max(options.clients))}
+        # Leases follow their clients, so each place of the clients has its own cluster.
+        clusters = {place: Holdfast(stack, options.binary, nodes, None, False, one_leader=False)
+                    for place in (["one node", "all nodes"] if nodes > 1 else ["one node"])}
+        servers = {**clusters, "PostgreSQL": Postgres(stack, options.postgres, nodes, None, max(options.clients))}
         for server in servers.values():
             prepare(server, list(workloads.values()))
         for name, workload in workloads.items():
             for clients in options.clients:
-                sides = [Side(label, server, workload, clients, spread=True) for label, server in servers.items()]
-                ours, theirs = alternate(sides, options.pairs, options.seconds).values()
-                *rates, our_cpu, their_cpu, _ = figures(ours, theirs, bulk=False)
-                print_row([TITLES[name], str(nodes), str(clients), *rates, f"{our_cpu}, {their_cpu}"])
-                retried += sum(one.retried for one in ours)
+                sides = [Side(label, server, workload, clients, spread=nodes == 1 or label != "one node") for label, server in servers.items()]
+                *of_clusters, theirs = alternate(sides, options.pairs if clients > 1 else 1, options.seconds).values()
+                for place, ours in zip(clusters, of_clusters):
+                    *rates, our_cpu, their_cpu, _ = figures(ours, theirs, bulk=False)
+                    print_row([TITLES[name], str(nodes), str(clients), place, *rates, f"{our_cpu}, {their_cpu}"])
+                    retried += sum(one.retried for one in ours)
     print(f"\nHoldfast's clients retried {retried} transactions.")
 
 
-def application_queries(options: argparse.Namespace) -> None:
-    options = changed(options, nodes=1, seconds=min(3, options.seconds), pairs=2 * options.pairs + 1)
+def application_queries(nodes: int, options: argparse.Namespace) -> None:
+    """On three nodes the client uses one that leads no range."""
+    options = changed(options, nodes=nodes, follower=nodes > 1, seconds=min(3, options.seconds), pairs=2 * options.pairs + 1)
     with contextlib.ExitStack() as stack:
         servers = list(comparison.start(stack, options, tls=False).values())
         for server in servers:
             shop.load(server, options.rows)
             server.finish_load()
             cpu.becomes_quiet(server.pids, AFTER_LOAD)
-        rows = [[query.name, *queries.measure(servers, query, options)] for query in shop.QUERIES]
+        rows, calls = ([[case.name, *queries.measure(servers, case, options)] for case in cases] for cases in (shop.QUERIES, shop.RECORDED))
     rows.sort(key=lambda row: float(row[1].split()[0]))
     last = len(rows) - 1
     print_heading([f"rank of {len(rows)}", "query", "ratio", "Holdfast", "PostgreSQL"])
     for rank in [*range(SLOWEST_QUERIES), last // 4, last // 2, last * 3 // 4, last]:
         print_row([str(rank + 1), *rows[rank]])
+    print()
+    print_heading(["call of an ORM", "ratio", "Holdfast", "PostgreSQL"])
+    for row in calls:
+        print_row(row)
+
+
+def ordered_sequences(options: argparse.Namespace) -> None:
+    report = Report(options.pairs, max(1, options.seconds // 6))
+    sequences.run(changed(options, seconds=report.seconds), report)
+    if report.failed:
+        raise Failed(" ".join(report.notes))
+    report.end()
+
+
+def growing_cluster(workload: str, options: argparse.Namespace) -> None:
+    picture = options.page / f"capacity-{workload}.svg"
+    capacity.__main__.run(capacity.__main__.parse([options.binary, f"--workloads={workload}", "--nodes=3,9", f"--plot={picture}",
+                                                   f"--settle={options.seconds * 5 // 2}", f"--seconds={options.seconds}"]))
+    print(f"\n![The rate while the cluster grows from three nodes to nine]({picture.name})")
+
+
+def large_node(options: argparse.Namespace) -> None:
+    sizing.__main__.main([options.binary, f"--gigabytes={options.rows / 200_000}", f"--seconds={options.seconds}",
+                          f"--idle-seconds={options.seconds / 2}"])
 
 
 def large(nodes: int, options: argparse.Namespace) -> None:
@@ -115,13 +147,23 @@ def failures(options: argparse.Namespace) -> None:
 PARTS: dict[str, Callable[[argparse.Namespace], None]] = {
     **{f"{'-'.join(names)}-{nodes}": partial(transactions, names, nodes)
        for nodes in (1, 3) for names in (["select", "tpcb"], ["transfer"], ["hot"])},
-    "queries": application_queries,
+    "tpcc-1": partial(tpcc.beside_postgres, 1),
+    "tpcc-3": partial(tpcc.beside_postgres, 3),
+    "long-run": tpcc.long_run,
+    "queries": partial(application_queries, 1),
+    "queries-follower": partial(application_queries, 3),
+    "sequences": ordered_sequences,
     "large-1": partial(large, 1),
     "large-3": partial(large, 3),
     "backup": backup,
     "vectors": vector_search,
     "failures": failures,
     "schema-changes": partial(schema_changes.under_load, names=list(schema_changes.CHANGES)),
+    **{f"capacity-{name}": partial(growing_cluster, name) for name in ("reads", "updates", "tpcc", "tpcc-colocated")},
+    "regions-zone": partial(distances.run, "ZONE"),
+    "regions-region": partial(distances.run, "REGION"),
+    "sizing": large_node,
+    "memory": memory.run,
 }
 
 
@@ -132,9 +174,8 @@ def conditions(options: argparse.Namespace) -> str:
     with open(options.binary, "rb") as file:
         digest = hashlib.file_digest(file, "sha256").hexdigest()
     model = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
-    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 30
     return (f"- {ours}, SHA-256 {digest[:16]}\n- {theirs}\n"
-            f"- {len(os.sched_getaffinity(0))} cores of {model[1] if model else os.uname().machine}, {memory} GiB\n"
+            f"- {len(os.sched_getaffinity(0))} cores of {model[1] if model else os.uname().machine}, {MEMORY_BYTES >> 30} GiB\n"
             f"- rows: {options.rows:,}; clients: {options.clients}; pairs: {options.pairs}; seconds: {options.seconds}\n")
 
 
@@ -163,7 +204,7 @@ def run(options: argparse.Namespace) -> None:
             if not result.exists():
                 measure(name, options)
             print(result.read_text())
-        except (Broken, Failed, psycopg.Error) as error:
+        except (AssertionError, Failed, Missing, psycopg.Error) as error:
             failed.append(name)
             print(f"FAILED: {error}\n", file=sys.stderr)
     if options.seconds < SECONDS_MIN:

@@ -21,6 +21,7 @@ from harness import Certs, Node, free_port, own_host
 
 APP = {"user": "app", "password": "pencil"}
 CREATE_APP = "CREATE ROLE app LOGIN PASSWORD 'pencil'"
+MEMORY_BYTES = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 
 
 class Failed(Exception):
@@ -155,8 +156,8 @@ class Postgres(Server):
     def __init__(self, stack: contextlib.ExitStack, programs: pathlib.Path, count: int, certs: Certs | None, clients: int) -> None:
         self.stack, self.programs, self.certs = stack, programs, certs
         self.folder, self.pids = temporary(stack), []
-        # The cache has the size of Holdfast's. No checkpoint falls into a run.
-        self.settings = {"listen_addresses": own_host(), "unix_socket_directories": str(self.folder), "shared_buffers": "512MB",
+        # The cache has the default size of Holdfast's. No checkpoint falls into a run.
+        self.settings = {"listen_addresses": own_host(), "unix_socket_directories": str(self.folder), "shared_buffers": f"{MEMORY_BYTES // 8 >> 20}MB",
                          "max_wal_size": "8GB", "checkpoint_timeout": "1h", "max_connections": str(2 * clients + 20)}
         if certs:
             for end in ("crt", "key"):

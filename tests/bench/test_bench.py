@@ -8,7 +8,7 @@ from collections import Counter
 
 import pytest
 
-from . import cpu, large_statements, measure, pgbench, report, shop
+from . import cpu, large_statements, measure, pgbench, report, shop, tpcc
 from .measure import Run, Side, alternate
 from .servers import Failed, Server
 from .workloads import WORKLOADS
@@ -47,6 +47,28 @@ def test_the_page_keeps_finished_parts_and_mixes_no_conditions(tmp_path):
     assert [row[0] for row in steps] == list(large_statements.STEPS)
     with pytest.raises(AssertionError, match="another binary, machine or size"):
         bench(f"{page} hot-1 --rows 2000")
+
+
+@pytest.mark.long
+def test_tpcc_runs_on_both_servers(tmp_path):
+    ours, theirs = bench(f"--page {tmp_path} --parts tpcc-1 --seconds 3")
+    assert (ours[0], theirs[0]) == ("Holdfast", "PostgreSQL") and float(ours[2]) > 0
+    assert "All consistency conditions hold" in (tmp_path / "tpcc-1.md").read_text()
+
+
+def test_a_stall_and_the_errors_of_tpcc_stay_in_its_figures():
+    output = tpcc.parse("""\
+elapsed     count per_s p50_ms p90_ms p99_ms  max_ms rollbacks retries errors
+10.0s           0   0.0      -      -      -       -         0       0      2
+  last error: db error: ERROR: 2 of 3 nodes are down
+20.0s         200  20.0   5.00   7.00   9.00 9500.00         1      30      0
+
+transaction count per_s p50_ms p90_ms p99_ms  max_ms rollbacks retries errors
+new-order      90   4.5   6.00   8.00   9.50 9500.00         1      20      2
+total         200  10.0   5.00   7.00   9.00 9500.00         1      30      2
+""")
+    assert list(output) == ["10.0s", "20.0s", "new-order", "total"] and output["10.0s"]["per_s"] == 0
+    assert tpcc.cells([output]) == ["10.0/s", "270", "5.00 ms", "9.00 ms", "9,500 ms", "15.0", "2"]
 
 
 @pytest.mark.long

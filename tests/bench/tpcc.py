@@ -1,0 +1,117 @@
+"""TPC-C by `holdfast workload`: beside PostgreSQL, and in one long run. Both servers run it as SERIALIZABLE."""
+
+import argparse
+import contextlib
+import statistics
+
+from harness import holdfast, plot
+from harness.workload import PROGRESS
+
+from . import cpu
+from .measure import AFTER_LOAD, AFTER_RUN
+from .report import figure, print_heading, print_row, ratio
+from .servers import Failed, Holdfast, Postgres, Server
+
+# There is one client for each. With fewer warehouses, a run measures the waits for their rows.
+WAREHOUSES = 6
+# With fewer `--rows`, the warehouses are scaled down.
+FULL_SIZE_ROWS = 1_000_000
+# The long run has this many points in its plot. Each takes a third of `--seconds`.
+INTERVALS = 90
+COLUMNS = ["transactions", "new orders a minute", "p50", "p99", "longest", "retries of 100", "errors"]
+
+# The lines that a run prints, by their first word: the end of an interval, a kind of transaction, or "total".
+Output = dict[str, dict[str, float]]
+
+
+def beside_postgres(nodes: int, options: argparse.Namespace) -> None:
+    with contextlib.ExitStack() as stack:
+        servers = {"Holdfast": Holdfast(stack, options.binary, nodes, None, False, one_leader=False),
+                   "PostgreSQL": Postgres(stack, options.postgres, nodes, None, WAREHOUSES)}
+        servers["PostgreSQL"].sql("GRANT CREATE ON DATABASE postgres TO app")
+        for server in servers.values():
+            load(server, options)
+        runs: dict[str, list[Output]] = {name: [] for name in servers}
+        for _ in range(options.pairs):
+            for name, server in servers.items():
+                runs[name].append(run(server, options, options.seconds))
+        ours, theirs = ([output["total"]["per_s"] for output in side] for side in runs.values())
+        print_heading(["server", "nodes", "ratio", *COLUMNS])
+        print_row(["Holdfast", str(nodes), ratio(ours, theirs), *cells(runs["Holdfast"])])
+        print_row(["PostgreSQL", str(nodes), "", *cells(runs["PostgreSQL"])])
+        check(list(servers.values()), options)
+
+
+def long_run(options: argparse.Namespace) -> None:
+    seconds = INTERVALS * options.seconds // 3
+    with contextlib.ExitStack() as stack:
+        server = Holdfast(stack, options.binary, 3, None, False, one_leader=False)
+        load(server, options)
+        output = run(server, options, seconds)
+        intervals = {float(label.removesuffix("s")) / 60: line for label, line in output.items() if PROGRESS.match(f"{label} ")}
+        rates = [line["per_s"] for line in intervals.values()]
+        fifth = len(rates) // 5
+        print_heading(["minutes", *COLUMNS, "first fifth", "last fifth", "slowest interval"])
+        print_row([f"{seconds / 60:g}", *cells([output]),
+                   *(f"{figure(rate)}/s" for rate in (statistics.mean(rates[:fifth]), statistics.mean(rates[-fifth:]), min(rates)))])
+        panels = {title: {column: [(minute, line[column]) for minute, line in intervals.items() if column in line]}
+                  for title, column in (("TPC-C transactions a second", "per_s"), ("p99 in ms", "p99_ms"))}
+        (options.page / "long-run.svg").write_text(plot.draw(panels), encoding="utf-8")
+        print("\n![The rate and the p99 of TPC-C over time](long-run.svg)")
+        check([server], options)
+
+
+def load(server: Server, options: argparse.Namespace) -> None:
+    """A short run warms the caches."""
+    workload(server, options, "init", f"--warehouses={WAREHOUSES}", f"--scale-down={scale_down(options)}")
+    server.finish_load()
+    workload(server, options, "run", f"--clients={WAREHOUSES}", f"--duration={max(1, options.seconds // 3)}s")
+    cpu.becomes_quiet(server.pids, AFTER_LOAD)
+
+
+def run(server: Server, options: argparse.Namespace, seconds: int) -> Output:
+    """The consistency conditions cannot find a transaction that was lost as a whole, so this counts the payments."""
+    payments = "SELECT count(*) FROM tpcc.history"
+    [(before,)] = server.sql(payments)
+    output = parse(workload(server, options, "run", f"--clients={WAREHOUSES}", f"--duration={seconds}s",
+                            f"--progress={-(-1000 * options.seconds // 3)}ms"))
+    [(after,)] = server.sql(payments)
+    if after - before < output["payment"]["count"]:
+        raise Failed(f"{output['payment']['count']:.0f} payments were acknowledged, but {after - before} are stored")
+    cpu.becomes_quiet(server.pids, AFTER_RUN)
+    return output
+
+
+def check(servers: list[Server], options: argparse.Namespace) -> None:
+    for server in servers:
+        workload(server, options, "check")
+    print(f"\n{WAREHOUSES} warehouses with `--scale-down {scale_down(options)}`, and as many clients. All consistency conditions hold.")
+
+
+def scale_down(options: argparse.Namespace) -> int:
+    return min(max(FULL_SIZE_ROWS // options.rows, 1), 100)
+
+
+def workload(server: Server, options: argparse.Namespace, command: str, *arguments: str) -> str:
+    urls = [f"--url={gateway}" for gateway in server.gateways()]
+    status, printed = holdfast("workload", command, "tpcc", *arguments, *urls, binary=options.binary, timeout=None)
+    if status:
+        raise Failed(f"holdfast workload {command}: {printed[-3000:]}")
+    return printed
+
+
+def parse(printed: str) -> Output:
+    """Leaves out the percentiles of a line without transactions."""
+    (_, *titles), *lines = (line.split() for line in printed[printed.index("elapsed"):].splitlines())
+    return {words[0]: {title: float(word) for title, word in zip(titles, words[1:]) if word != "-"}
+            for words in lines if len(words) == len(titles) + 1 and words[1].isdecimal()}
+
+
+def cells(runs: list[Output]) -> list[str]:
+    """For `COLUMNS`. Rates and percentiles are the medians of the runs."""
+    def values(column: str, line: str = "total") -> list[float]:
+        return [output[line][column] for output in runs]
+
+    times = [statistics.median(values("p50_ms")), statistics.median(values("p99_ms")), max(values("max_ms"))]
+    return [f"{figure(statistics.median(values('per_s')))}/s", figure(60 * statistics.median(values("per_s", "new-order"))),
+            *(f"{figure(ms)} ms" for ms in times), f"{100 * sum(values('retries')) / sum(values('count')):.1f}", f"{sum(values('errors')):.0f}"]
