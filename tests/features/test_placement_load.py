@@ -8,6 +8,8 @@ from harness import eventually
 
 READS = Workload("reads", ["kv", "--rows=2000"], ["kv", "--read-percent=100"])
 TRANSFERS = Workload("transfers", ["bank", "--accounts=900"], ["bank"])
+# The questions take CPU time from these small nodes, and a node sheds work only while the others have room.
+POLL_SECONDS = 1
 
 
 def changes(admin, reason):
@@ -19,7 +21,7 @@ def test_a_full_node_sheds_reads_without_a_flag(cluster):
     nodes = cluster(3, cores=0.15)
     with under_load(nodes, READS):
         admin = nodes[0].connect(row_factory=dict_row)
-        eventually(lambda: sum("leadership" in change for change in changes(admin, "lacks CPU time")) >= 2, seconds=120)
+        eventually(lambda: sum("leadership" in change for change in changes(admin, "lacks CPU time")) >= 2, seconds=120, interval=POLL_SECONDS)
         assert any(change.startswith("split") for change in changes(admin, "lacks CPU time"))
 
 
@@ -31,5 +33,5 @@ def test_busy_ranges_that_divide_their_commits_are_merged(cluster):
         # These boundaries are like those that a split for reads leaves.
         admin.execute("ALTER TABLE bank.accounts SPLIT AT VALUES (300), (600)")
         admin.execute("ALTER TABLE bank.accounts UNSPLIT AT VALUES (300), (600)")
-        eventually(lambda: sum("merge" in change for change in changes(admin, "most commits write")) == 2, seconds=120)
+        eventually(lambda: sum("merge" in change for change in changes(admin, "most commits write")) == 2, seconds=120, interval=POLL_SECONDS)
         assert len(admin.execute("SHOW RANGES").fetchall()) == 1
