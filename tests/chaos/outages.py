@@ -27,10 +27,12 @@ class Outage(Fault):
     # The run sets these.
     patience = 1.0
     volumes: dict[Node, Volume]
+    # The victim, if it is not the node that leads the first range.
+    chosen: Node | None = None
 
     def strike(self) -> None:
         holder = next((row["leaseholder"] for row in self.cluster.ranges()), None)
-        self.victim = next((node for node in self.cluster if node.id == holder), self.cluster[0])
+        self.victim = self.chosen or next((node for node in self.cluster if node.id == holder), self.cluster[0])
         self.others = [node for node in self.cluster if node is not self.victim]
         self.nodes = self.cluster.nodes if self.strikes_all else [self.victim]
         self.strikes(*self.nodes)

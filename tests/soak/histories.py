@@ -28,13 +28,14 @@ class Round(Lists):
         if type_ == "ok" and any(isinstance(step, elle.Append) for step in steps):
             self.histories.writes.beat()
             self.histories.writes_at[client.node.number].beat()
-        if error and error != "lost" and error not in PASSING:
+        if error and error != "lost" and error not in PASSING and not self.histories.tasks.is_of_full_disk(error):
             self.histories.journal.found(f"histories: a transaction has failed with {error} at node {client.node.number}")
 
 
 class Histories:
     def __init__(self, cluster: Cluster, seed: int, tasks: Tasks, folder: pathlib.Path) -> None:
         self.cluster, self.seed, self.journal, self.folder = cluster, seed, tasks.journal, folder
+        self.tasks = tasks
         self.writes = tasks.pulse("writes", GAP_MAX)
         self.writes_at: dict[int, Pulse] = {node.number: tasks.pulse(f"writes at node {node.number}", NODE_GAP_MAX) for node in cluster}
         # Those that have not been checked, the oldest first.

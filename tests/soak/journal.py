@@ -13,6 +13,8 @@ FILE = "journal.jsonl"
 NODES = ["node 1", "node 2", "node 3"]
 # The node that is never restarted.
 SURVIVOR = NODES[0]
+# What a run must have seen at least once.
+EVIDENCE = ["hung disk", "full disk", "join", "leave", "limits", "history of statements", "history of events"]
 
 # Seconds since the start of the load, and a value.
 Series = list[tuple[float, float]]
@@ -25,10 +27,13 @@ class Plan:
     binary: str
     seed: int
     minutes: float = 90
-    rate: float = 5
+    # Without it, the rate follows from the capacity.
+    rate: int | None = None
     every: float = 60
     memory_mib: int = 512
     patience: float = 1
+    warehouses: int = 48
+    measure_seconds: float = 120
 
 
 class Journal:
@@ -49,16 +54,20 @@ class Journal:
         self._write({"at": round(self.now(), 1), "kind": "sample", "source": source, "values": values})
 
     def event(self, kind: str, text: str, at: float | None = None) -> None:
-        """The kinds are fault, finding, note, retry (an error that a fault explains) and end."""
+        """The kinds are fault, finding, note, retry (an error that a fault explains), end, and those of `EVIDENCE`."""
         at = self.now() if at is None else at
         self._write({"at": round(at, 1), "kind": kind, "text": text})
-        if kind != "retry" and not self._is_closed:
+        if kind not in ("retry", *EVIDENCE) and not self._is_closed:
             print(f"{clock(at):>7} {kind}: {text}", flush=True)
 
     def found(self, *findings: str) -> None:
         for finding in findings:
             self.has_findings = True
             self.event("finding", finding)
+
+    def seen(self, kind: str, text: str) -> None:
+        assert kind in EVIDENCE, kind
+        self.event(kind, text)
 
     def close(self) -> None:
         """Ignores what clients say from now on, while their servers are taken away."""
@@ -75,7 +84,7 @@ class Recording:
 
     def __init__(self, plan: Plan) -> None:
         self.plan = plan
-        # The time of the last sample.
+        # The time of the last sample under load.
         self.seconds = 0.0
         # By source and name.
         self.series: dict[str, dict[str, Series]] = defaultdict(lambda: defaultdict(list))
@@ -83,7 +92,9 @@ class Recording:
         self.events: dict[str, list[tuple[float, str]]] = defaultdict(list)
 
     def add(self, at: float, source: str, values: Mapping[str, float]) -> None:
-        self.seconds = max(self.seconds, at)
+        # The last checks sample the jobs once more, long after the load.
+        if source != "cluster":
+            self.seconds = max(self.seconds, at)
         for name, value in values.items():
             self.series[source][name].append((at, value))
 

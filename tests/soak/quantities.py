@@ -7,12 +7,15 @@ from collections.abc import Sequence
 
 from .backups import FULL_EVERY_SECONDS
 from .journal import NODES, SURVIVOR, Recording, Series
+from .records import HISTORY_BYTES
 
 MIB = 1 << 20
 # Seconds until removal keeps up with the load. Records and versions stay for ten minutes, and dropped tables for thirty.
 SETTLED, DISK_SETTLED = 15 * 60, 35 * 60
 # The rows that an average transaction of TPC-C adds, with a share of the bank's history.
 TRANSACTION_BYTES = 700
+# Table files are cut at the size of a memtable, and those of backups at 16 MiB. On average they have more than half of that.
+TABLE_FILE_BYTES, BACKUP_FILE_BYTES = 2 * MIB, 8 * MIB
 # A replica truncates its log at this size.
 REPLICA_LOG_BYTES = 16 * MIB
 
@@ -78,7 +81,7 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
             Quantity("Peak memory, MiB", each("peak_bytes", MIB), Ceiling(plan.memory_mib)),
             Quantity("Heap without RocksDB, MiB", each("memory_heap_bytes", MIB), of_process(8)),
             Quantity("Memory of statements, MiB", each("memory_reserved_bytes", MIB), of_process(4)),
-            Quantity("File descriptors", each("process_open_fds"), of_process(20)),
+            Quantity("File descriptors without table files", each("other_descriptors"), of_process(20)),
             Quantity("Threads", each("process_threads"), of_process(8)),
             Quantity("Tasks", each("tasks"), of_process(40)),
             Quantity("Sessions", summed("sql_sessions"), Level(5)),
@@ -96,8 +99,12 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
                       for node, line in each("raft_log_retained_bytes", MIB).items()}, Ceiling(REPLICA_LOG_BYTES / MIB)),
             Quantity("Log files without the kept entries, MiB",
                      {node: minus(line, series[node]["raft_log_retained_bytes"], 1 / MIB) for node, line in each("log_bytes", MIB).items()}, Level(32)),
-            Quantity("Files of a node", each("files"), Level(20)),
-            Quantity("Files of backups", {"cluster": cluster["backup_files"]}, Level(50, after=SETTLED + FULL_EVERY_SECONDS)),
+            Quantity("Files without table files", each("other_files"), Level(20)),
+            Quantity("Table files beyond those of the data",
+                     {node: minus(line, series[node]["data_bytes"], 1 / TABLE_FILE_BYTES) for node, line in each("table_files").items()}, Level(20)),
+            Quantity("Files of backups beyond those of the data", {"cluster": minus(cluster["backup_files"], cluster["backup_bytes"], 1 / BACKUP_FILE_BYTES)},
+                     Level(50, after=SETTLED + FULL_EVERY_SECONDS)),
+            Quantity("History, KiB", each("history_disk_bytes", 1024), Ceiling(HISTORY_BYTES / 1024)),
             Quantity("Replicas", each("range_replicas"), Level(5, after=DISK_SETTLED)),
         ],
         "Removal": [

@@ -26,7 +26,7 @@ def report(folder: pathlib.Path) -> Verdict:
     lines = [
         summary(recording),
         *activities(recording),
-        *(f"ok: {title}: {text}" for title, (result, text) in verdict.judgements.items() if result == "pass"),
+        *(f"ok: {title}: {text}" for title, (result, text) in (verdict.evidence | verdict.judgements).items() if result == "pass"),
         *(f"not proven: {text}" for text in verdict.unproven),
         *(f"WRONG: {text}" for text in verdict.findings),
         f"verdict: {verdict.result}",
@@ -40,7 +40,8 @@ def report(folder: pathlib.Path) -> Verdict:
 def summary(recording: Recording) -> str:
     plan = recording.plan
     return (f"{recording.seconds / 60:.0f} minutes and {len(recording.events['fault'])} faults: --binary {plan.binary} --minutes {plan.minutes:g} "
-            f"--seed {plan.seed} --rate {plan.rate:g} --every {plan.every:g} --memory-mib {plan.memory_mib} --patience {plan.patience:g}")
+            f"--seed {plan.seed} --every {plan.every:g} --memory-mib {plan.memory_mib} --patience {plan.patience:g} --warehouses {plan.warehouses} "
+            f"--measure-seconds {plan.measure_seconds:g}" + (f" --rate {plan.rate}" if plan.rate else ""))
 
 
 def activities(recording: Recording) -> list[str]:
@@ -55,6 +56,7 @@ def page(recording: Recording, verdict: Verdict) -> str:
         f"<p>{escape(summary(recording))}</p>",
         listing("Findings", verdict.findings),
         listing("Not proven", verdict.unproven),
+        listing("Load and evidence", (f"{title}: {text}" for title, (result, text) in verdict.evidence.items() if result == "pass")),
         "<p>Times are minutes. A tick below a plot is a fault, and a grey area is not judged. Node 1 is never restarted.</p>",
     ]
     for title, section in quantities(recording).items():

@@ -2,31 +2,28 @@
 
 import contextlib
 import pathlib
-import random
 import secrets
 import shutil
 import subprocess
 import time
 import traceback
-from collections.abc import Iterator
 
-from chaos.faults import FAULTS, Fault
 from chaos.nodes import mend, wait_until_whole
-from harness import Broken, Certs, Cluster, holdfast, own_host
+from harness import Certs, Cluster, holdfast, own_host
 from streams.sinks import Webhook, serving
 
 from .activities import Activities
+from .faults import Faults
 from .journal import Journal, Plan, read
+from .records import HISTORY_BYTES
 from .verdict import judge
 
-# A restart would hide a leak, so these spare the first node.
-RESTARTS = ["kill", "kill-leader", "power-leader", "disk-fails", "rolling"]
-OTHER_FAULTS = ["pause", "pause-leader", "one-way", "isolate", "slow", "stall", "slow-disk"]
 FLAGS = [
     "--gc-ttl=10min",
     # Large buffers would take hours to fill, and hide a leak meanwhile.
     f"--cache-bytes={16 << 20}",
     f"--memtable-bytes={4 << 20}",
+    f"--history-bytes={HISTORY_BYTES}",
     "--data-key-lifetime=20min",
 ]
 
@@ -43,7 +40,7 @@ def run(folder: pathlib.Path, plan: Plan) -> None:
             cluster.start()
             cluster.await_replicas(120 * plan.patience)
             activities = Activities(stack, plan, journal, cluster, webhook, external)
-            strike(cluster, plan, journal)
+            strike(cluster, plan, journal, activities)
             activities.finish()
             revive(cluster, journal)
             journal.event("end", "the last checks are done")
@@ -67,19 +64,13 @@ def new_cluster(folder: pathlib.Path, plan: Plan, flags: list[str]) -> Cluster:
     key.touch(0o600)
     key.write_text(secrets.token_hex(32))
     flags = [*FLAGS, *flags, f"--encryption-key-file={key}", f"--process-bytes={plan.memory_mib << 20}"]
-    return Cluster(3, folder=folder, binary=plan.binary, flags=flags, certs=certs, partitions=True, disks=True, fixed_ports=True, start=False)
+    return Cluster(3, folder=folder, binary=plan.binary, flags=flags, certs=certs, partitions=True, disks=True, fixed_ports=True,
+                   localities=[f"zone={name}" for name in "abc"], start=False)
 
 
-def faults(cluster: Cluster, chance: random.Random) -> Iterator[Fault]:
-    names = RESTARTS + OTHER_FAULTS
-    while True:
-        for name in chance.sample(names, len(names)):
-            yield FAULTS[name](cluster, chance, spared=cluster[0] if name in RESTARTS else None)
-
-
-def strike(cluster: Cluster, plan: Plan, journal: Journal) -> None:
+def strike(cluster: Cluster, plan: Plan, journal: Journal, activities: Activities) -> None:
     """Makes faults until the time is over. The cluster must be whole again before each."""
-    coming = faults(cluster, random.Random(plan.seed))
+    faults = Faults(cluster, plan, activities.tasks, activities.records)
     due, end, has_bundle = plan.every / 2, plan.minutes * 60, False
     while True:
         while journal.now() < min(due, end):
@@ -92,14 +83,11 @@ def strike(cluster: Cluster, plan: Plan, journal: Journal) -> None:
         journal.found(*(f"nodes: not whole after {took:.0f} s: {what}" for what in missing[:1]), *cluster.take_bugs())
         if journal.now() >= end:
             return
-        fault, begin = next(coming), journal.now()
-        try:
-            fault.strike()
-        except Broken as error:
-            journal.found(f"nodes: {error}")
-            mend(cluster)
-        journal.event("fault", fault.what, at=begin)
-        due = max(due + plan.every, journal.now() + plan.every / 4)
+        if not activities.tasks.needs_calm():
+            faults.strike()
+        # The migrations begin at these times too.
+        while due < journal.now() + plan.every / 4:
+            due += plan.every
 
 
 def revive(cluster: Cluster, journal: Journal) -> None:

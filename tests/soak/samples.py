@@ -15,6 +15,8 @@ from .journal import Journal
 from .tasks import NotYet
 
 JOB_SECONDS_MAX = 300
+# A migration is rolled back with its connection, or with 53100. Its client fails the run if no disk was full then.
+ROLLBACK_CAUSES = ["the session of the schema change is gone", "disk full", "could not write"]
 
 
 def sample_node(journal: Journal, node: Node) -> None:
@@ -24,14 +26,27 @@ def sample_node(journal: Journal, node: Node) -> None:
             raise NotYet("it is down")
         values = {name.removeprefix("holdfast_"): value for name, value in node.metrics().items() if "_bucket{" not in name}
         peak = re.search(r"VmHWM:\s*(\d+) kB", pathlib.Path(f"/proc/{node.process.pid}/status").read_text())
+        descriptors = count_descriptors(node)
     except (OSError, http.client.HTTPException) as error:
         raise NotYet(error) from None
     if not peak:
         raise NotYet("it has ended")
-    sizes = file_sizes(node.directory)
+    # The history has a limit of its own.
+    sizes = {path: size for path, size in file_sizes(node.directory).items() if not path.is_relative_to(node.directory / "engine" / "history")}
     log_bytes = sum(size for path, size in sizes.items() if path.is_relative_to(node.directory / "engine" / "log"))
-    values |= {"peak_bytes": int(peak[1]) << 10, "data_bytes": sum(sizes.values()) - log_bytes, "log_bytes": log_bytes, "files": len(sizes)}
+    tables = sum(path.suffix == ".sst" for path in sizes)
+    values |= {"peak_bytes": int(peak[1]) << 10, "data_bytes": sum(sizes.values()) - log_bytes, "log_bytes": log_bytes,
+               "table_files": tables, "other_files": len(sizes) - tables, "other_descriptors": descriptors}
     journal.sample(f"node {node.number}", values)
+
+
+def count_descriptors(node: Node) -> int:
+    """Without those of RocksDB's table files, which grow in number with the data. One that was deleted has another ending, and counts."""
+    count = 0
+    for link in pathlib.Path(f"/proc/{node.process.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            count += link.readlink().suffix != ".sst"
+    return count
 
 
 def file_sizes(folder: pathlib.Path) -> dict[pathlib.Path, int]:
@@ -72,11 +87,11 @@ def of_jobs(jobs: Iterable[dict[str, Any]], now: float, seconds_max: float) -> d
         kind, status, age = job["job_type"], job["status"], now - job["created"].timestamp()
         if kind == "CHANGEFEED":
             is_fine = status == "running"
-        elif status in ("running", "reverting"):
+        # A full disk pauses a migration, and its session then ends it.
+        elif status in ("running", "reverting") or (kind, status) == ("SCHEMA CHANGE", "paused"):
             is_fine = age <= seconds_max
         else:
-            # A migration is rolled back with its connection.
-            is_abandoned = status == "canceled" or "the session of the schema change is gone" in (job["error"] or "")
+            is_abandoned = status == "canceled" or any(cause in (job["error"] or "") for cause in ROLLBACK_CAUSES)
             is_fine = status == "succeeded" or (kind == "SCHEMA CHANGE" and is_abandoned)
         if not is_fine:
             findings[job["job_id"]] = f"jobs: {kind} {job['job_id']} is {status} after {age:.0f} s: {job['error'] or job['running_status']}"

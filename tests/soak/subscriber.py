@@ -19,7 +19,7 @@ class Subscriber:
         self.source, self.copy = source, Database([server], "postgres")
         self.binary = source.servers[0].binary
         source.run(f"{MARK}; INSERT INTO mark VALUES (1, 0)")
-        tpcc.init(self.binary, server.url(), rate=0)
+        tpcc.init(self.binary, server.url(), warehouses=1)
         self.copy.run(f"{MARK}; {bank.SCHEMA}; {expiry.TABLE}")
         self.columns = dict(self.copy.run(COLUMNS))
         tables = ", ".join(self.columns)

@@ -1,6 +1,7 @@
 """Work that is repeated throughout a run. An error or a long silence becomes a finding, and the run goes on."""
 
 import dataclasses
+import math
 import threading
 import time
 from collections.abc import Callable
@@ -34,6 +35,10 @@ class Pulse:
             self.count += count
             self._last, self._is_reported = self.journal.now(), False
 
+    @property
+    def is_overdue(self) -> bool:
+        return self._is_reported
+
     def take_gap(self) -> float:
         """The longest gap since the last call, which may not have ended yet."""
         with self._lock:
@@ -59,6 +64,8 @@ class Task:
     within: float = 120
     # If it is set, steps begin at this time of the run and at multiples of `pause` after it.
     phase: float | None = None
+    # A step may take longer than from one fault to the next. So the faults wait for one that is repeated.
+    is_long: bool = False
 
     def pause_at(self, now: float) -> float:
         return self.pause if self.phase is None else (self.phase - now) % self.pause
@@ -69,6 +76,9 @@ class Tasks:
         self.journal, self.patience = journal, patience
         self.pulses: list[Pulse] = []
         self.stop = threading.Event()
+        # Up to this time of the run, a full disk explains the error 53100.
+        self.disk_full_until = -math.inf
+        self._interrupted: set[Pulse] = set()
         self._threads: list[tuple[Task, threading.Thread]] = []
 
     def pulse(self, name: str, within: float, pause: float = 0) -> Pulse:
@@ -85,8 +95,18 @@ class Tasks:
                 pause = task.pause_at(self.journal.now()) if is_done else min(task.pause, RETRY_AFTER)
                 if is_done:
                     pulse.beat()
+                    self._interrupted.discard(pulse)
+                elif task.is_long:
+                    self._interrupted.add(pulse)
 
         self._threads.append((task, spawn(work)))
+
+    def needs_calm(self) -> bool:
+        """Whether a long step is being repeated, and may still succeed in time."""
+        return any(not pulse.is_overdue for pulse in self._interrupted.copy())
+
+    def is_of_full_disk(self, sqlstate: str | None) -> bool:
+        return sqlstate == "53100" and self.journal.now() <= self.disk_full_until
 
     def finish(self) -> None:
         """Lets each task end its step."""
@@ -112,8 +132,9 @@ class Tasks:
         try:
             task.step()
         except Exception as error:  # noqa: BLE001 - one failed check must not end a run of hours
-            text = f"{task.name}: {getattr(error, 'sqlstate', None) or type(error).__name__}: {str(error)[:2000]}"
-            if isinstance(error, NotYet) or is_passing(error):
+            sqlstate = getattr(error, "sqlstate", None)
+            text = f"{task.name}: {sqlstate or type(error).__name__}: {str(error)[:2000]}"
+            if isinstance(error, NotYet) or is_passing(error) or self.is_of_full_disk(sqlstate):
                 self.journal.event("retry", text)
                 return False
             self.journal.found(text)

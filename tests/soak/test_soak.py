@@ -19,11 +19,12 @@ def test_a_short_run_finds_exactly_what_was_planted(tmp_path, monkeypatch):
         finish(activities)
 
     monkeypatch.setattr(Activities, "finish", damage_and_finish)
-    run(tmp_path, Plan(default_binary(), seed=1, minutes=0.6, rate=1.5, every=12, memory_mib=1024, patience=3))
+    run(tmp_path, Plan(default_binary(), seed=1, minutes=0.6, rate=2, every=12, memory_mib=1024, patience=3, warehouses=3, measure_seconds=8))
     verdict, recording = report(tmp_path), read(tmp_path)
     conditions, rows = verdict.findings
     assert "subscriber's conditions" in conditions and "FAILED  9" in conditions
     assert "subscriber's rows" in rows and "tpcc.item" in rows and "tpcc.stock" not in rows
+    assert recording.series["load"]["capacity"][0][1] > 0 and recording.series["load"]["offered"][0][1] == 2
     assert recording.events["fault"] and recording.events["end"]
     assert all(recording.series["done"][name][-1][1] for name in ("TPC-C", "writes", "transfers", "row TTL"))
     # A metric that was renamed would leave its rule without samples.

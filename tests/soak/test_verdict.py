@@ -9,12 +9,13 @@ import pytest
 from streams.mirror import Mirror, differences
 
 from .expiry import of_tokens
-from .journal import FILE, NODES, Journal, Plan, Recording, read
+from .journal import EVIDENCE, FILE, NODES, Journal, Plan, Recording, read
+from .limits import check_write_rate
 from .migrations import check_state
-from .quantities import MIB, TRANSACTION_BYTES
+from .quantities import BACKUP_FILE_BYTES, MIB, TABLE_FILE_BYTES, TRANSACTION_BYTES
 from .report import report
 from .samples import of_jobs
-from .tasks import Task, Tasks
+from .tasks import NotYet, Task, Tasks
 from .verdict import judge
 
 PLAN = Plan("holdfast", seed=1)
@@ -24,15 +25,17 @@ LEVELS = {
     "Peak memory, MiB": ("peak_bytes", 250 * MIB, 4 * MIB),
     "Heap without RocksDB, MiB": ("memory_heap_bytes", 40 * MIB, MIB / 5),
     "Memory of statements, MiB": ("memory_reserved_bytes", 0, MIB / 10),
-    "File descriptors": ("process_open_fds", 80, 0.5),
+    "File descriptors without table files": ("other_descriptors", 80, 0.5),
     "Threads": ("process_threads", 30, 0.2),
     "Tasks": ("tasks", 200, 1),
     "Sessions": ("sql_sessions", 6, 0.2),
     "Data without new rows, MiB": ("data_bytes", 40 * MIB, MIB / 2),
     "Raft log of an average replica, MiB": ("raft_log_retained_bytes", 5 * MIB, 2 * MIB),
     "Log files without the kept entries, MiB": ("log_bytes", 20 * MIB, MIB),
-    "Files of a node": ("files", 40, 0.5),
-    "Files of backups": ("backup_files", 200, 12),
+    "Files without table files": ("other_files", 40, 0.5),
+    "Table files beyond those of the data": ("table_files", 40, 0.5),
+    "Files of backups beyond those of the data": ("backup_files", 200, 12),
+    "History, KiB": ("history_disk_bytes", MIB, MIB / 20),
     "Replicas": ("range_replicas", 10, 0.2),
     "Transaction records": ("txn_records", 1500, 50),
     "Undecided intents": ("txn_undecided_intents", 0, 3),
@@ -52,10 +55,11 @@ COUNTERS = {
 }
 
 
-def recorded(minutes=90, rising=None, stopping=None):
+def recorded(minutes=90, rising=None, stopping=None, capacity=100):
     """Levels fill for ten minutes and have peaks, the data grows with the transactions, and node 2 restarts."""
     recording = Recording(PLAN)
-    recording.events |= {"fault": [(30, "kill")], "end": [(minutes * 60, "")]}
+    recording.events |= {"fault": [(30, "kill")], "end": [(minutes * 60, "")]} | {kind: [(60, "")] for kind in EVIDENCE}
+    recording.add(0, "load", {"capacity": capacity, "cores": 1.5, "clients": 16, "offered": 55})
     for minute in range(minutes + 1):
         recording.add(minute * 60, "done", {"TPC-C": minute * 3000})
         for source in [*NODES, "cluster"]:
@@ -63,6 +67,9 @@ def recorded(minutes=90, rising=None, stopping=None):
             values = {name: value * factor + rise * minute * (title == rising and source not in NODES[1:])
                       for title, (name, value, rise) in LEVELS.items()}
             values["data_bytes"] += minute * 3000 * TRANSACTION_BYTES
+            values["table_files"] += values["data_bytes"] / TABLE_FILE_BYTES
+            values["backup_bytes"] = 4 * values["data_bytes"]
+            values["backup_files"] += values["backup_bytes"] / BACKUP_FILE_BYTES
             for title, name in COUNTERS.items():
                 count = min(minute, 40) if title == stopping else minute
                 values[name] = count % 7 if source == "node 2" else count
@@ -97,8 +104,46 @@ def test_work_that_stops_fails(title):
 
 def test_a_run_that_proves_too_little_does_not_pass():
     unfinished, unmeasured = recorded(), recorded()
-    del unfinished.events["end"], unmeasured.series["node 1"]["process_open_fds"]
+    del unfinished.events["end"], unmeasured.series["node 1"]["other_descriptors"]
     assert [judge(run).result for run in (unfinished, unmeasured, recorded(40), recorded(45))] == ["unknown"] * 3 + ["pass"]
+
+
+@pytest.mark.parametrize("kind", EVIDENCE)
+def test_a_run_that_lacks_a_fault_or_a_feature_does_not_pass(kind):
+    recording = recorded()
+    del recording.events[kind]
+    assert judge(recording).unproven == [f"{kind.capitalize()}: needs to be seen once"]
+
+
+def test_a_run_below_half_of_the_capacity_does_not_pass():
+    assert judge(recorded(capacity=101)).unproven == [
+        "Load: needs 50%: capacity 101.0 transactions a second (16 clients, 1.5 cores of the nodes), offered 55, achieved 50.0 or 49.5%"]
+
+
+def test_only_a_full_disk_explains_53100(journal):
+    tasks = Tasks(journal, patience=1)
+    assert not tasks.is_of_full_disk("53100")
+    tasks.disk_full_until = journal.now() + 1000
+    assert tasks.is_of_full_disk("53100") and not tasks.is_of_full_disk("53200")
+
+
+def test_faults_wait_for_a_long_step_that_is_repeated_until_it_is_overdue(journal):
+    tasks, needs = Tasks(journal, patience=1), []
+
+    def step():
+        needs.append(tasks.needs_calm())
+        if len(needs) == 4:
+            journal.began -= 1000
+            tasks.sample()
+        if len(needs) == 5:
+            tasks.stop.set()
+        if len(needs) != 2:
+            raise NotYet
+
+    tasks.repeat(Task("check", step, pause=0, is_long=True))
+    tasks.stop.wait()
+    tasks.finish()
+    assert needs == [False, True, False, True, False]
 
 
 def test_a_gap_fails_once_and_before_its_end(journal, tmp_path):
@@ -136,7 +181,7 @@ def test_a_task_goes_on_after_errors(journal, tmp_path):
 
 @pytest.mark.parametrize("kind, status, age, is_found", [
     ("BACKUP", "running", 10, False), ("BACKUP", "succeeded", 900, False), ("CHANGEFEED", "running", 900, False), ("SCHEMA CHANGE", "canceled", 10, False),
-    ("SCHEMA CHANGE", "failed", 10, True),
+    ("SCHEMA CHANGE", "failed", 10, True), ("SCHEMA CHANGE", "paused", 10, False), ("SCHEMA CHANGE", "paused", 900, True), ("BACKUP", "paused", 10, True),
     ("BACKUP", "running", 900, True), ("ROW LEVEL TTL", "failed", 10, True), ("CHANGEFEED", "paused", 10, True), ("SCHEMA CHANGE", "reverting", 900, True),
 ])
 def test_jobs(kind, status, age, is_found):
@@ -145,10 +190,22 @@ def test_jobs(kind, status, age, is_found):
     assert (7 in of_jobs([job], now=age, seconds_max=300)) == is_found
 
 
+@pytest.mark.parametrize("kind, is_found", [("SCHEMA CHANGE", False), ("BACKUP", True)])
+def test_only_a_migration_may_fail_on_a_full_disk(kind, is_found):
+    job = {"job_id": 7, "job_type": kind, "status": "failed", "created": datetime.datetime.now(datetime.UTC), "error": "disk full"}
+    assert bool(of_jobs([job], now=0, seconds_max=300)) == is_found
+
+
 def test_tokens():
     assert of_tokens({1: 90, 2: 95, 3: 110}, {2: 95, 3: 120}, now=100, overdue_max=50) == []
     assert of_tokens({1: 110, 2: 110, 3: 10}, {2: 95, 3: 10}, now=100, overdue_max=50) == [
         "1 tokens are gone before their time: 1", "1 renewals are lost: 2", "1 expired tokens are still there: 3"]
+
+
+def test_write_rate():
+    check_write_rate(2.5)
+    with pytest.raises(AssertionError, match="limited role"):
+        check_write_rate(1)
 
 
 def test_migrations():

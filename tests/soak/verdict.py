@@ -5,7 +5,7 @@ import statistics
 from collections import defaultdict
 from typing import Literal, NamedTuple
 
-from .journal import Recording, Series, clock
+from .journal import EVIDENCE, Recording, Series, clock
 from .quantities import Ceiling, Level, Progress, Quantity, quantities, value_at
 
 Result = Literal["pass", "fail", "unknown"]
@@ -13,6 +13,8 @@ Result = Literal["pass", "fail", "unknown"]
 JUDGED_MIN = 9 * 60
 # The findings of one task that are listed. The journal has all.
 SHOWN = 5
+# The share of the capacity that TPC-C must achieve, on average over the run.
+LOAD_MIN = 0.5
 
 
 class Judgement(NamedTuple):
@@ -27,6 +29,8 @@ class Verdict:
     unproven: list[str]
     # By the title of the quantity.
     judgements: dict[str, Judgement]
+    # Of the load, and of what a run must include.
+    evidence: dict[str, Judgement]
 
     @property
     def result(self) -> Result:
@@ -36,12 +40,31 @@ class Verdict:
 def judge(recording: Recording) -> Verdict:
     judgements = {quantity.title: of_quantity(quantity, recording.seconds)
                   for section in quantities(recording).values() for quantity in section if quantity.rule}
+    evidence = {"Load": of_load(recording)} | {kind.capitalize(): of_evidence(recording.events[kind]) for kind in EVIDENCE}
 
     def having(result: Result) -> list[str]:
-        return [f"{title}: {judgement.text}" for title, judgement in judgements.items() if judgement.result == result]
+        return [f"{title}: {judgement.text}" for title, judgement in (evidence | judgements).items() if judgement.result == result]
 
     unproven = [text for kind, text in [("end", "the last checks have not run"), ("fault", "there was no fault")] if not recording.events[kind]]
-    return Verdict(of_events(recording.events["finding"]) + having("fail"), unproven + having("unknown"), judgements)
+    return Verdict(of_events(recording.events["finding"]) + having("fail"), unproven + having("unknown"), judgements, evidence)
+
+
+def of_load(recording: Recording) -> Judgement:
+    load = {name: series[0][1] for name, series in recording.series["load"].items()}
+    seconds, count = (recording.series["done"]["TPC-C"] or [(0, 0)])[-1]
+    if not load or not seconds:
+        return Judgement("unknown", "has no samples")
+    share = count / seconds / load["capacity"]
+    text = (f"capacity {load['capacity']:.1f} transactions a second ({load['clients']:.0f} clients, {load['cores']:.1f} cores of the nodes), "
+            f"offered {load['offered']:.0f}, achieved {count / seconds:.1f} or {share:.1%}")
+    return Judgement("pass", text) if share >= LOAD_MIN else Judgement("unknown", f"needs {LOAD_MIN:.0%}: {text}")
+
+
+def of_evidence(events: list[tuple[float, str]]) -> Judgement:
+    if not events:
+        return Judgement("unknown", "needs to be seen once")
+    at, text = events[-1]
+    return Judgement("pass", f"seen {len(events)} times, last at {clock(at)}: {text}")
 
 
 def of_events(findings: list[tuple[float, str]]) -> list[str]:
