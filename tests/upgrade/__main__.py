@@ -8,7 +8,11 @@ An old binary with the new cluster version needs no `--hold-version`.
 No acknowledged transfer may be lost, and no statement may fail, except with 57P01 at a node that stops.
 
 From 0.3.0 on, a slot, a subscription, a changefeed, a backup schedule, row TTL and schema changes run all the time.
-They are checked after each restart. From 0.4.0 on, so is a sequence: it repeats no value, and is in order after the upgrade.
+They are checked after each restart. From 0.4.0 on, so are:
+
+- a sequence: it repeats no value, and is in order after the upgrade;
+- a database in three regions, with clients in each;
+- views of both binaries: they give the same rows at all nodes, and keep their meaning after the upgrade.
 """
 
 import contextlib

@@ -44,8 +44,8 @@ class Member:
         assert ended == status, f"{binary} node {words}: {said}"
         return said
 
-    def connect(self) -> psycopg.Connection[Any]:
-        return self.node.connect(connect_timeout=30)
+    def connect(self, database: str = "holdfast") -> psycopg.Connection[Any]:
+        return self.node.connect(dbname=database, connect_timeout=30)
 
     def query(self, statement: str) -> list[Any]:
         return self.node.records(statement, connect_timeout=30)

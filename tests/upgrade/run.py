@@ -16,8 +16,10 @@ from streams.sinks import Webhook, serving
 from .activities import Activity, Backups, Changefeed, Expiry, Replication
 from .member import Member, wait
 from .migrations import Migrations
+from .regions import REGIONS, Regions
 from .tickets import Tickets
 from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
+from .views import Views
 
 # The cluster version of the new binary.
 NEW_VERSION = 8
@@ -32,7 +34,7 @@ KEEP_QUORUM = ("--drain-quorum-timeout", "1h")
 PLAN_EVERY = 5
 # The first cluster version with jobs and streams.
 JOBS_VERSION = 6
-# The first one with the setting `compatibility`.
+# The first one with regions, and with the setting `compatibility`.
 COMPATIBILITY_VERSION = 7
 
 
@@ -58,8 +60,9 @@ class Run:
         self.migrations: Migrations | None = None
 
     def create(self, cleanup: contextlib.ExitStack) -> None:
-        for node in self.members:
-            # A release without backups ignores the variable, but would refuse the flag.
+        for node, region in zip(self.members, REGIONS):
+            # A release without backups or localities ignores the variable, but would refuse the flag.
+            node.node.env["HOLDFAST_LOCALITY"] = f"region={region},zone={region}-a"
             node.node.env["HOLDFAST_EXTERNAL_IO_DIR"] = str(self.external)
             # The session of a schema change holds up its node for this long.
             node.node.env["HOLDFAST_DRAIN_TIMEOUT"] = "5s"
@@ -80,9 +83,14 @@ class Run:
                 Backups(self.database, self.external),
             ]
         if self.old_version >= COMPATIBILITY_VERSION:
-            self.activities.append(Tickets(self.database, self.members))
+            self.activities += [
+                Tickets(self.database, self.members),
+                Regions(self.database, self.members),
+                Views(self.database, self.members, self.old_version),
+            ]
         for client in self.clients:
             client.start()
+        print("beside the transfers:", ", ".join(type(activity).__name__.lower() for activity in self.activities) or "nothing", flush=True)
         self.serves(self.members[0], "the old binary has created the cluster")
 
     def serves(self, restarted: Member, step: str, seconds: float = 0) -> None:

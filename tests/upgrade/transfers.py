@@ -17,8 +17,6 @@ SCHEMA = """
     CREATE TABLE account (id int PRIMARY KEY, n int NOT NULL);
     CREATE TABLE transfer (id int8 PRIMARY KEY, source int, target int)"""
 SPLIT = "ALTER TABLE account SPLIT AT VALUES (20), (40), (60), (80)"
-# It leaves CPU time for jobs, which yield to clients.
-PAUSE_SECONDS = 0.1
 
 
 def check_books(database: Database) -> set[int]:
@@ -37,6 +35,10 @@ def check_books(database: Database) -> set[int]:
 class Client(threading.Thread):
     """Transfers money through one node, and checks the sum."""
 
+    database = "holdfast"
+    # It leaves CPU time for jobs, which yield to clients.
+    pause_seconds = 0.1
+
     def __init__(self, node: Member, number: int) -> None:
         super().__init__(daemon=True)
         self.node, self.chance, self.next_id = node, random.Random(number), number * 10**9
@@ -49,16 +51,16 @@ class Client(threading.Thread):
         while not self.over.is_set():
             starts, was_stopping = self.node.starts, self.node.stopping
             try:
-                with self.node.connect() as connection:
-                    while not self.over.wait(PAUSE_SECONDS):
-                        self.transfer(connection)
+                with self.node.connect(self.database) as connection:
+                    while not self.over.wait(self.pause_seconds):
+                        self.transact(connection)
             except psycopg.Error as error:
                 restarts = was_stopping or self.node.stopping or self.node.starts != starts
                 if not (restarts and error.sqlstate in (None, "57P01")):
                     self.errors.append(f"{error.sqlstate}: {error}")
                 self.over.wait(0.1)
 
-    def transfer(self, connection: psycopg.Connection[Any]) -> None:
+    def transact(self, connection: psycopg.Connection[Any]) -> None:
         begun = time.monotonic()
         self.next_id += 1
         # In the order of the keys, so that clients do not deadlock.
