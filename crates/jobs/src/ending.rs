@@ -11,10 +11,10 @@ use txn::{ScanOptions, Transaction};
 use crate::claims::held_job;
 use crate::error::{Problem, Result, without_panic};
 use crate::keys;
-use crate::records::{self, Claim, Job, LiveRecords, Phase, Schedule, decode, encode};
+use crate::records::{self, Claim, Job, LiveRecords, Phase, decode, encode};
 use crate::run::Run;
 use crate::runner::Kinds;
-use crate::schedules;
+use crate::schedules::{self, ScheduleReads};
 use crate::worker::{Event, Outcome, Worker};
 
 /// How long the record of a job is kept after its end.
@@ -41,9 +41,10 @@ impl Run {
         if let Err(error) = &result {
             tracing::debug!(job = self.job.id.0, ?error, "a job has stopped");
         }
-        let context = (self, result, kinds);
-        let storing =
-            self.jobs.transact(&context, |txn, (run, result, kinds)| Box::pin(run.store(txn, result, kinds)));
+        let context = (self, result, kinds, ScheduleReads::default());
+        let storing = self.jobs.transact(&context, |txn, (run, result, kinds, reads)| {
+            Box::pin(run.store(txn, result, kinds, reads))
+        });
         let job = storing.await?;
         if job.state().has_ended() {
             self.report(&job);
@@ -57,6 +58,7 @@ impl Run {
         txn: &mut Transaction,
         result: &Result<Outcome>,
         kinds: &Kinds,
+        reads: &ScheduleReads,
     ) -> txn::Result<Job> {
         let (mut job, now) = (held_job(txn, self.job.id, self.holder).await?, self.jobs.now().await?);
         let failure = result.as_ref().err().map(|error| job.claim.release(error, job.created, now));
@@ -101,7 +103,7 @@ impl Run {
         if !job.is_routine {
             remove_old_records(txn, now).await?;
         }
-        tell_schedule(txn, &job, self.details(), kinds, now).await?;
+        tell_schedule(txn, &job, self.details(), kinds, reads, now).await?;
         Ok(job)
     }
 
@@ -124,10 +126,11 @@ async fn tell_schedule(
     job: &Job,
     details: &Bytes,
     kinds: &Kinds,
+    reads: &ScheduleReads,
     now: Timestamp,
 ) -> txn::Result<()> {
     let Some(id) = job.schedule else { return Ok(()) };
-    let Some(mut schedule) = records::get::<Schedule>(txn, keys::schedule(id)).await? else {
+    let Some(mut schedule) = reads.read(txn, id).await? else {
         // No schedule will remove the record of this job.
         return remove_old_records(txn, now).await;
     };

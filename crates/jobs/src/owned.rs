@@ -3,21 +3,17 @@
 //! The id of such a schedule follows from that of its object. So DDL reads neither the counter of ids nor other
 //! schedules, and does not conflict with their jobs.
 
-use std::time::Duration;
-
 use bytes::Bytes;
-use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
+use proto::BoxFuture;
 use txn::Transaction;
 
-use crate::records::{self, Schedule, ScheduleId, decode, encode};
+use crate::records::{self, Schedule, ScheduleId, encode};
 use crate::recurrence::Recurrence;
-use crate::schedules::NewSchedule;
+use crate::schedules::{self, NewSchedule};
 use crate::{Jobs, keys};
 
 /// The id of the schedule of object 0. The counter of ids never gets there.
 const FIRST_ID: u64 = 1_000_000_000_000;
-/// Only short transactions write a schedule.
-const LOCK_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// What an object says about its schedule.
 #[derive(Clone, PartialEq, Eq)]
@@ -72,9 +68,7 @@ impl Jobs {
         Box::pin(async move {
             let id = ScheduleId(FIRST_ID + u64::from(owner));
             // With a lock it reads the newest version: the schedule may have advanced since the transaction began.
-            let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(LOCK_WAIT_MAX));
-            let stored = txn.get(&[keys::schedule(id)], Some(lock)).await?.pop().flatten();
-            let old = stored.map(|bytes| decode::<Schedule>(&bytes)).transpose().map_err(txn::Error::User)?;
+            let old = schedules::locked(txn, id).await?;
             let Some(OwnedSchedule { name, kind, description, user, recurrence, pause }) = wanted else {
                 let Some(old) = old else { return Ok(false) };
                 for job in &old.history {

@@ -1,14 +1,17 @@
 //! Creates, changes and advances schedules.
 
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
 use base::Timestamp;
 use bytes::Bytes;
 use datum::error::sqlstate;
-use proto::BoxFuture;
+use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
 use txn::Transaction;
 
 use crate::control::{self, Action};
 use crate::error::refused;
-use crate::records::{self, Schedule, ScheduleId, encode};
+use crate::records::{self, Schedule, ScheduleId, decode, encode};
 use crate::recurrence::Recurrence;
 use crate::status::ScheduleStatus;
 use crate::worker::{Event, Planner};
@@ -16,6 +19,10 @@ use crate::{Jobs, keys};
 
 /// Each node reads all schedules whenever it looks for work.
 const SCHEDULES_MAX: usize = 1_000;
+/// Only short transactions write a schedule.
+const LOCK_WAIT_MAX: Duration = Duration::from_secs(10);
+/// So many attempts take no lock. Mostly the first succeeds, or the second finds that another node has done the work.
+const UNLOCKED_ATTEMPTS: u32 = 2;
 
 /// A schedule as a statement names it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,10 +114,10 @@ impl Jobs {
 
     /// Starts the jobs of a schedule, unless another node has done so (J3).
     pub(crate) async fn fire(&self, id: ScheduleId, planner: &dyn Planner) -> txn::Result<()> {
-        let context = (id, planner, self.now().await?);
-        self.transact(&context, |txn, &(id, planner, now)| {
+        let context = (id, planner, self.now().await?, ScheduleReads::default());
+        self.transact(&context, |txn, &(id, planner, now, ref reads)| {
             Box::pin(async move {
-                let found: Option<Schedule> = records::get(txn, keys::schedule(id)).await?;
+                let found = reads.read(txn, id).await?;
                 let Some(mut schedule) = found.filter(|it| !it.is_paused && it.next_run <= now) else {
                     return Ok(());
                 };
@@ -146,6 +153,30 @@ impl NewSchedule {
             last_error: None,
         }
     }
+}
+
+/// The reads of a schedule by the attempts of a transaction that also starts or ends jobs.
+///
+/// Between far nodes such a commit takes seconds. Without a lock it could lose for ever against short writes of the
+/// schedule, such as those of [`Jobs::update_schedule`].
+#[derive(Default)]
+pub(crate) struct ScheduleReads(AtomicU32);
+
+impl ScheduleReads {
+    pub(crate) async fn read(&self, txn: &mut Transaction, id: ScheduleId) -> txn::Result<Option<Schedule>> {
+        if self.0.fetch_add(1, Ordering::Relaxed) < UNLOCKED_ATTEMPTS {
+            records::get(txn, keys::schedule(id)).await
+        } else {
+            locked(txn, id).await
+        }
+    }
+}
+
+/// Locks a schedule, and reads its newest version.
+pub(crate) async fn locked(txn: &mut Transaction, id: ScheduleId) -> txn::Result<Option<Schedule>> {
+    let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(LOCK_WAIT_MAX));
+    let stored = txn.get(&[keys::schedule(id)], Some(lock)).await?.pop().flatten();
+    stored.map(|bytes| decode::<Schedule>(&bytes)).transpose().map_err(txn::Error::User)
 }
 
 /// Tells the planner of an event, and writes the schedule with its new jobs.

@@ -12,7 +12,7 @@ use jobs::{
     Error, Event, JobId, Jobs, Kinds, NewJob, NewPiece, Outcome, PieceRun, Planner, Run, Schedule, Stage,
 };
 use parking_lot::Mutex;
-use proto::BoxFuture;
+use proto::{BoxFuture, KvSender};
 use range::LocalKv;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -142,6 +142,15 @@ impl Cluster {
 
     /// The same for nodes that know of this cluster version.
     pub fn at_version(permits: usize, version: &ClusterVersion) -> Cluster {
+        Cluster::with_senders(permits, version, |kv| Arc::new(kv))
+    }
+
+    /// The same for nodes that reach the ranges through `connect`. The gateway reaches them directly.
+    pub fn with_senders(
+        permits: usize,
+        version: &ClusterVersion,
+        connect: fn(LocalKv) -> Arc<dyn KvSender>,
+    ) -> Cluster {
         let time = Arc::new(TokioClock(Instant::now()));
         let wall = time.clone();
         let clock = hybrid_clock::Clock::in_memory(Arc::new(move || wall.wall()), Duration::from_millis(250));
@@ -157,8 +166,10 @@ impl Cluster {
         let node = |id: u64| {
             let (env, registry) =
                 (Env::new(time.clone(), id, Blocking::Inline), base::metrics::Registry::default());
+            let sender: Arc<dyn KvSender> =
+                if (1..=3).contains(&id) { connect(kv.clone()) } else { Arc::new(kv.clone()) };
             let coordinator = Coordinator::new(txn::Parts {
-                sender: Arc::new(kv.clone()),
+                sender,
                 partition: Arc::new(kv.clone()),
                 clock: clock.clone(),
                 env: env.clone(),

@@ -1,17 +1,31 @@
 //! Schedules.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use base::version::{ClusterVersion, Version};
 use bytes::Bytes;
 use jobs::{Action, NewSchedule, Recurrence, ScheduleRef};
+use proto::{BoxFuture, KvError, KvSender, Request, Response};
+use range::LocalKv;
 use tokio::time::sleep;
 
 use crate::cluster::{Cluster, KIND};
 
-#[tokio::test(start_paused = true)]
-async fn a_schedule_starts_one_job_each_time_and_keeps_the_last_records() {
-    let cluster = Cluster::new(1_000);
-    let new = || NewSchedule {
+/// Delays each request.
+struct Far(LocalKv);
+
+impl KvSender for Far {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        Box::pin(async move {
+            sleep(Duration::from_millis(300)).await;
+            self.0.send(request).await
+        })
+    }
+}
+
+fn new() -> NewSchedule {
+    NewSchedule {
         name: Some("s".into()),
         kind: KIND,
         description: "test".into(),
@@ -19,7 +33,26 @@ async fn a_schedule_starts_one_job_each_time_and_keeps_the_last_records() {
         recurrence: Recurrence::parse("@every 10s").unwrap(),
         first_run: None,
         state: Bytes::new(),
-    };
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn far_nodes_start_and_end_the_job_of_a_schedule_that_is_written_all_the_time() {
+    let cluster = Cluster::with_senders(1, &ClusterVersion::new(Version::NEWEST), |kv| Arc::new(Far(kv)));
+    let daily = NewSchedule { recurrence: Recurrence::parse("@daily").unwrap(), ..new() };
+    cluster.gateway.create_schedule(daily, &|_| Ok(false)).await.unwrap();
+    let (name, began) = (ScheduleRef::Name("s".into()), tokio::time::Instant::now());
+    while cluster.gateway.read_schedules().await.unwrap()[0].state.is_empty() {
+        assert!(began.elapsed() < Duration::from_secs(120), "no job has ended");
+        // It rewrites the record, or fails at the lock of a far node.
+        drop(cluster.gateway.control_schedule(&name, Action::Resume).await);
+        sleep(Duration::from_millis(100)).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_schedule_starts_one_job_each_time_and_keeps_the_last_records() {
+    let cluster = Cluster::new(1_000);
     let gateway = &cluster.gateway;
     assert!(gateway.create_schedule(new(), &|_| Ok(false)).await.unwrap().is_some());
     assert!(gateway.create_schedule(new(), &|_| Ok(false)).await.unwrap().is_none());
