@@ -1,4 +1,4 @@
-//! Compiles the two file systems and the allocator of blocks, which extend classes of RocksDB.
+//! Compiles the three file systems and the allocator of blocks, which extend classes of RocksDB.
 //!
 //! `librocksdb-sys` has the headers, also when it links the library of `cargo xtask setup`. All builds of the library
 //! have C++20, RTTI and no assertions, and so have these files.
@@ -6,7 +6,8 @@
 use std::env;
 use std::path::PathBuf;
 
-const SOURCES: [&str; 3] = ["src/encryption/file_system.cc", "src/disk_reads.cc", "src/block_memory.cc"];
+const SOURCES: [&str; 4] =
+    ["src/encryption/file_system.cc", "src/device_syncs.cc", "src/disk_reads.cc", "src/block_memory.cc"];
 
 fn main() {
     refuse_unoptimised_release();

@@ -47,6 +47,8 @@ pub struct Watchdog {
     pub gateway: Arc<OnceLock<Weak<Gateway>>>,
     /// Counts the reads that have failed.
     pub data: Arc<dyn Engine>,
+    /// Counts the syncs that have ended.
+    pub log: Arc<dyn Engine>,
     /// The writes to the disk.
     pub writes: PendingWrites,
     /// Set by the [`probe`].
@@ -71,15 +73,14 @@ impl Watchdog {
         let (mut before, mut reads) = (Verdict::default(), Reads::new(self.data.io_errors()));
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
-            let waits_after = self.writes.waiting_after();
+            let is_full = self.is_full.load(Ordering::Relaxed);
+            // SN4: one write may wait for several syncs in a row. But a disk without space syncs, and takes no write.
+            let syncs = (!is_full).then(|| self.log.device_syncs());
+            let waits_after = self.writes.waiting_after().map(|writes| (writes, syncs));
             let is_stalled = waits_after.is_some() && waits_after == waited_after;
             stalled_for = if is_stalled { stalled_for + LOOK_EVERY } else { Duration::ZERO };
             waited_after = waits_after;
-            let signs = Signs {
-                stalled_for,
-                is_full: self.is_full.load(Ordering::Relaxed),
-                is_rebuilding: !self.store.quarantined().is_empty(),
-            };
+            let signs = Signs { stalled_for, is_full, is_rebuilding: !self.store.quarantined().is_empty() };
             let others = self.others();
             self.store.set_disks(others.disks(signs.is_full));
             let verdict = judge.look(LOOK_EVERY, signs, &others);

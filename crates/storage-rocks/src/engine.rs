@@ -13,6 +13,7 @@ use rocksdb::{
 use storage::sorted::{Sorted, SortedFile, SortedWriter};
 use storage::{Engine, EngineStats, Error, Health, Op, Result, Snapshot, Space, WriteBatch};
 
+use crate::device_syncs::DeviceSyncs;
 use crate::disk_space::{DiskSpace, Level};
 use crate::error::engine_error;
 use crate::newest::Newest;
@@ -62,6 +63,7 @@ pub(crate) struct Shared {
     ingestions: AtomicU64,
     writes: AtomicU64,
     syncs: AtomicU64,
+    device_syncs: DeviceSyncs,
     /// The ingestions in progress. Each one stops all writers while it syncs the manifest.
     ingesting: AtomicU64,
     /// Released after `db` is closed.
@@ -120,7 +122,7 @@ pub(crate) fn stop_counting() {
 
 impl RocksEngine {
     pub(crate) fn new(
-        db: DB,
+        (db, device_syncs): (DB, DeviceSyncs),
         durability: Durability,
         spaces: Vec<Space>,
         disk_space: DiskSpace,
@@ -143,6 +145,7 @@ impl RocksEngine {
                 ingestions: AtomicU64::new(0),
                 writes: AtomicU64::new(0),
                 syncs: AtomicU64::new(0),
+                device_syncs,
                 ingesting: AtomicU64::new(0),
                 _lock: lock,
             }),
@@ -462,6 +465,10 @@ impl Engine for RocksEngine {
         self.shared.io_errors.load(Ordering::Relaxed)
     }
 
+    fn device_syncs(&self) -> u64 {
+        self.shared.device_syncs.count()
+    }
+
     fn backlog_percent(&self) -> u8 {
         let spaces = self.shared.spaces.iter();
         // A damaged instance is not compacted, so slower writes would not help.
@@ -500,6 +507,22 @@ impl Engine for RocksEngine {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sn4_each_sync_of_the_log_counts_and_none_of_the_data() {
+        let directory = tempfile::TempDir::new().unwrap();
+        let engines = crate::open(directory.path(), &crate::Options::default()).unwrap();
+        let syncs_of_write = |engine: &RocksEngine, space| {
+            let (mut batch, before) = (WriteBatch::new(), engines.log.device_syncs());
+            batch.put(space, b"k", b"v");
+            engine.write_synced(&batch).unwrap();
+            engines.log.device_syncs() - before
+        };
+        engines.log.begin_new_log().unwrap();
+        assert!(syncs_of_write(&engines.log, Space::Log) > 1, "the file and its directory");
+        assert_eq!(syncs_of_write(&engines.log, Space::Log), 1);
+        assert_eq!(syncs_of_write(&engines.data, Space::Local), 0);
+    }
 
     #[test]
     fn the_backlog_rises_evenly_before_a_stall() {

@@ -9,6 +9,7 @@ use fs2::FileExt as _;
 use rocksdb::DB;
 use storage::{Engine, Engines, Space};
 
+use crate::device_syncs::DeviceSyncs;
 use crate::disk_space::DiskSpace;
 use crate::encryption::StoreKeys;
 use crate::encryption::keyring::{KEYS_FILE, Keyring, Unlocked};
@@ -137,8 +138,9 @@ pub(crate) fn open_with(
     let instance = |name: &str, durability, spaces: Vec<Space>| -> Result<RocksEngine, OpenError> {
         let at = path.join(name);
         crate::sorted_files::clear(&at).map_err(|e| io_error(path, &e))?;
+        let syncs = DeviceSyncs::default();
         let settings = options
-            .instance(durability, created || new_data == Some(name), keyring.as_ref())
+            .instance(durability, created || new_data == Some(name), keyring.as_ref(), &syncs)
             .map_err(|e| open_error(path, &e))?;
         let families = spaces.iter().map(|space| options.column_family(*space, &cache));
         let mut families = families.collect::<Result<Vec<_>, _>>().map_err(|e| open_error(path, &e))?;
@@ -150,7 +152,15 @@ pub(crate) fn open_with(
         let sorted_format =
             crate::sorted_files::format(keyring.as_ref()).map_err(|e| open_error(path, &e))?;
         let small_files = SmallFiles::new(options.file_bytes() as usize);
-        Ok(RocksEngine::new(db, durability, spaces, disk_space, sorted_format, small_files, lock.clone()))
+        Ok(RocksEngine::new(
+            (db, syncs),
+            durability,
+            spaces,
+            disk_space,
+            sorted_format,
+            small_files,
+            lock.clone(),
+        ))
     };
     let log = instance("log", Durability::Log, vec![Space::Log])?;
     let data = instance(new_data.unwrap_or("data"), Durability::Flush, vec![Space::Mvcc, Space::Local])?;

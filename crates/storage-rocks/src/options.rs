@@ -10,6 +10,7 @@ use storage::Space;
 use storage::keys::{self, SUFFIX_LEN};
 
 use crate::backlog;
+use crate::device_syncs::DeviceSyncs;
 use crate::disk_space::{FreeBytes, free_bytes};
 use crate::encryption::StoreKeys;
 use crate::encryption::file_system::encrypt;
@@ -119,6 +120,7 @@ impl Options {
         durability: Durability,
         create: bool,
         keyring: Option<&Arc<Keyring>>,
+        syncs: &DeviceSyncs,
     ) -> Result<rocksdb::Options, rocksdb::Error> {
         // This option has no setter. RocksDB must not flush by itself when it closes: a clean stop syncs explicitly,
         // and any other stop counts as a crash.
@@ -131,9 +133,9 @@ impl Options {
             // Nothing else makes RocksDB replace the manifest of an open instance, which a rotation of keys needs.
             let renewal = "max_manifest_file_size=1;max_manifest_space_amp_pct=50";
             options = options.get_options_from_string(renewal)?;
-            encrypt(&mut options, keyring);
+            encrypt(&mut options, keyring, syncs);
         } else {
-            options.set_env(&crate::disk_reads::env());
+            options.set_env(&syncs.env());
         }
         options.create_if_missing(create);
         options.create_missing_column_families(create);

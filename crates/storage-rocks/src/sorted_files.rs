@@ -12,6 +12,7 @@ use rocksdb::{Cache, SstFileWriter};
 use storage::sorted::{Sorted, SortedFile, SortedWriter};
 use storage::{Error, Op, Result, Space, WriteBatch};
 
+use crate::device_syncs::DeviceSyncs;
 use crate::encryption::file_system::encrypt;
 use crate::encryption::keyring::Keyring;
 use crate::engine::Shared;
@@ -33,7 +34,7 @@ pub(crate) fn format(
 ) -> std::result::Result<rocksdb::Options, rocksdb::Error> {
     let mut options = Options::default().family(Space::Mvcc, &Cache::new_lru_cache(0))?;
     if let Some(keyring) = keyring {
-        encrypt(&mut options, keyring);
+        encrypt(&mut options, keyring, &DeviceSyncs::default());
     }
     Ok(options)
 }

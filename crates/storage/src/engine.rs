@@ -167,6 +167,12 @@ pub trait Engine: Send + Sync + 'static {
         0
     }
 
+    /// How many syncs of its files and directories the device has completed. One write may wait for several. 0 if the
+    /// engine does not count them.
+    fn device_syncs(&self) -> u64 {
+        0
+    }
+
     /// How far compactions are behind the writes: 0 while they keep up, and 100 where the engine begins to stall.
     fn backlog_percent(&self) -> u8 {
         0

@@ -206,6 +206,10 @@ impl Engine for FaultEngine {
         }
     }
 
+    fn device_syncs(&self) -> u64 {
+        self.inner.device_syncs()
+    }
+
     fn io_errors(&self) -> u64 {
         self.plan.state.lock().io_errors + self.inner.io_errors()
     }

@@ -275,6 +275,10 @@ impl Engine for IntentBlocks {
         self.inner.damage()
     }
 
+    fn device_syncs(&self) -> u64 {
+        self.inner.device_syncs()
+    }
+
     fn io_errors(&self) -> u64 {
         self.inner.io_errors()
     }

@@ -774,8 +774,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let probing = sickness::probe::run(env, engines, network, writes.clone(), is_full.clone());
         self.spawn_until_stop("disk-probe", probing);
         let (gateway, metrics) = (self.gateway.clone(), self.metrics.clone());
-        let watchdog =
-            Watchdog { peers, store, gateway, data: self.engines.data.clone(), writes, is_full, metrics };
+        let (data, log) = (self.engines.data.clone(), self.engines.log.clone());
+        let watchdog = Watchdog { peers, store, gateway, data, log, writes, is_full, metrics };
         self.spawn_until_stop("watchdog", watchdog.run());
     }
 

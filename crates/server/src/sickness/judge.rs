@@ -24,7 +24,7 @@ const RELAPSE_WITHIN: Duration = Duration::from_secs(60);
 /// What a node sees of its own disk.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Signs {
-    /// For how long a write has been waiting, without the success of any.
+    /// For how long a write has been waiting, without the success of any write or sync of the log.
     pub stalled_for: Duration,
     /// Only the reserve is left.
     pub is_full: bool,
