@@ -161,12 +161,18 @@ def test_dry_runs_have_no_effects_and_hide_no_errors(near, far):
         far.execute(f"SELECT (SELECT id FROM book WHERE author = a.id) {TWENTY}")
 
 
-def test_a_repeated_attempt_is_counted_once(near):
-    parts = " UNION ALL ".join(f"SELECT price FROM book WHERE id = a.id + {step}" for step in (0, 100, 200))
-    with near.transaction():
-        near.execute("SET LOCAL enable_seqscan = off")
-        near.execute(f"SELECT (SELECT sum(price) FROM ({parts}) s) {TWENTY}")
-        assert near.execute("SELECT idx_scan, idx_tup_fetch FROM pg_stat_xact_user_tables WHERE relname = 'book'").fetchone() == (60, 60)
+def test_a_repeated_attempt_is_counted_once(near, far):
+    near.execute("CREATE TABLE counted (id int PRIMARY KEY, price int); INSERT INTO counted SELECT id, price FROM book")
+    far.execute("SELECT count(*) FROM counted")
+    # The far node does not know of the split, so a read ahead is refused, and rows run again in the ordinary way.
+    near.execute("ALTER TABLE counted SPLIT AT VALUES (200)")
+    parts = " UNION ALL ".join(f"SELECT price FROM counted WHERE id = a.id + {step}" for step in (0, 100, 200))
+    for session in (far, near, far):
+        with session.transaction():
+            session.execute("SET LOCAL enable_seqscan = off")
+            session.execute(f"SELECT (SELECT sum(price) FROM ({parts}) s) {TWENTY}")
+            counts = session.execute("SELECT idx_scan, idx_tup_fetch FROM pg_stat_xact_user_tables WHERE relname = 'counted'")
+            assert counts.fetchone() == (60, 60)
 
 
 def test_policies_hold_for_reads_ahead(near, far):

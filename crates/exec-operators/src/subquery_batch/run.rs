@@ -40,6 +40,8 @@ struct Row {
     /// The output of the last stage that it has passed, and the number of these stages.
     list: List,
     passed: usize,
+    /// The scans of its failed attempts. They count only if it still gets an answer, because otherwise they are repeated.
+    doubtful_scans: Vec<SessionCounters>,
 }
 
 #[derive(Default)]
@@ -84,7 +86,8 @@ impl<'p> Run<'p> {
         let values = values(self.outer_registers(), self.subquery.bind, row, cx);
         let Some(key) = key(&values) else { return };
         self.positions.entry(key).or_insert_with(|| {
-            self.rows.push(Row { values, origin, list: List::default(), passed: 0 });
+            let (list, doubtful_scans) = Default::default();
+            self.rows.push(Row { values, origin, list, passed: 0, doubtful_scans });
             self.rows.len() - 1
         });
     }
@@ -191,7 +194,11 @@ impl<'p> Run<'p> {
             }
             return None;
         }
-        own_counters.into_iter().for_each(|own| cx.counters().add_scans_of(own));
+        if has_failed {
+            self.rows[at].doubtful_scans.extend(own_counters);
+        } else if let Some(own) = own_counters {
+            cx.counters().add_scans_of(own);
+        }
         if let Some((.., stopwatch)) = measured {
             let took = stopwatch.stop(node_id(stage.top()), cx);
             if let Some(profile) = cx.profile_of(node_id(stage.top())).filter(|_| stage.scan.is_some()) {
@@ -227,8 +234,11 @@ impl<'p> Run<'p> {
     /// Hands the answers of a finished batch to the operators of its Apply.
     pub fn publish(&mut self, cx: &mut Cx<'_>) {
         let needed = rows_needed(self.subquery);
-        let answer = |Row { list, .. }| {
-            (list.is_whole || list.rows.len() as u64 >= needed).then(|| Arc::new(list.rows))
+        let answer = |Row { list, doubtful_scans, .. }| {
+            (list.is_whole || list.rows.len() as u64 >= needed).then(|| {
+                doubtful_scans.into_iter().for_each(|scans| cx.counters().add_scans_of(scans));
+                Arc::new(list.rows)
+            })
         };
         let rows: Vec<_> = self.rows.drain(..).map(answer).collect();
         self.totals.0 += rows.len();
