@@ -169,8 +169,11 @@ impl Runner {
         let began = Instant::now();
         self.tasks.lock().retain(|_, task| !task.has_ended.load(Ordering::Acquire));
         let live = self.jobs.transact(&(), |txn, ()| Box::pin(LiveRecords::read(txn))).await?;
-        if began.elapsed() > SILENT_MAX / 2 {
-            self.signs.clear();
+        let took = began.elapsed();
+        if took > SILENT_MAX / 2 {
+            // The other nodes may have waited as long for their heartbeats. But the silence before the read still counts,
+            // or a node whose reads are always slow would never take over.
+            self.signs.values_mut().for_each(|(_, since)| *since += took);
         }
         let now = self.jobs.now().await?;
         self.note_signs(&live);

@@ -12,7 +12,7 @@ use jobs::{
     Error, Event, JobId, Jobs, Kinds, NewJob, NewPiece, Outcome, PieceRun, Planner, Run, Schedule, Stage,
 };
 use parking_lot::Mutex;
-use proto::{BoxFuture, KvSender};
+use proto::{BoxFuture, KvError, KvSender, Request, Response};
 use range::LocalKv;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -126,6 +126,18 @@ impl jobs::Peers for AllNodes {
     }
 }
 
+/// Delays each request. All tests here have `start_paused`, so no real time passes.
+struct Far(LocalKv, Duration);
+
+impl KvSender for Far {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        Box::pin(async move {
+            tokio::time::sleep(self.1).await;
+            self.0.send(request).await
+        })
+    }
+}
+
 pub struct Cluster {
     /// Runs no jobs.
     pub gateway: Arc<Jobs>,
@@ -145,11 +157,15 @@ impl Cluster {
         Cluster::with_senders(permits, version, |kv| Arc::new(kv))
     }
 
-    /// The same for nodes that reach the ranges through `connect`. The gateway reaches them directly.
-    pub fn with_senders(
+    /// The same for nodes whose requests each take this long. Those of the gateway take no time.
+    pub fn far(permits: usize, delay: Duration) -> Cluster {
+        Cluster::with_senders(permits, &ClusterVersion::new(Version::NEWEST), |kv| Arc::new(Far(kv, delay)))
+    }
+
+    fn with_senders(
         permits: usize,
         version: &ClusterVersion,
-        connect: fn(LocalKv) -> Arc<dyn KvSender>,
+        connect: impl Fn(LocalKv) -> Arc<dyn KvSender>,
     ) -> Cluster {
         let time = Arc::new(TokioClock(Instant::now()));
         let wall = time.clone();

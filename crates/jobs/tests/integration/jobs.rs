@@ -59,6 +59,21 @@ async fn other_nodes_take_over_the_job_and_the_pieces_of_a_dead_node() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn nodes_whose_reads_are_always_slow_take_over_too() {
+    let mut cluster = Cluster::far(0, 3 * SECOND);
+    let id = cluster.gateway.submit(job_of(1), "u".into()).await.unwrap();
+    let owner = async |cluster: &Cluster, other_than| loop {
+        match cluster.gateway.status(id).await.unwrap().node {
+            Some(node) if Some(node) != other_than => break node,
+            _ => sleep(SECOND).await,
+        }
+    };
+    let dead = tokio::time::timeout(120 * SECOND, owner(&cluster, None)).await.unwrap();
+    cluster.kill(dead);
+    tokio::time::timeout(300 * SECOND, owner(&cluster, Some(dead))).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_paused_job_writes_nothing_until_it_is_resumed() {
     let cluster = Cluster::new(0);
     let id = cluster.gateway.submit(job_of(3), "u".into()).await.unwrap();

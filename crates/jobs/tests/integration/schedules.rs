@@ -1,28 +1,12 @@
 //! Schedules.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use base::version::{ClusterVersion, Version};
 use bytes::Bytes;
 use jobs::{Action, NewSchedule, Recurrence, ScheduleRef};
-use proto::{BoxFuture, KvError, KvSender, Request, Response};
-use range::LocalKv;
 use tokio::time::sleep;
 
 use crate::cluster::{Cluster, KIND};
-
-/// Delays each request.
-struct Far(LocalKv);
-
-impl KvSender for Far {
-    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
-        Box::pin(async move {
-            sleep(Duration::from_millis(300)).await;
-            self.0.send(request).await
-        })
-    }
-}
 
 fn new() -> NewSchedule {
     NewSchedule {
@@ -38,7 +22,7 @@ fn new() -> NewSchedule {
 
 #[tokio::test(start_paused = true)]
 async fn far_nodes_start_and_end_the_job_of_a_schedule_that_is_written_all_the_time() {
-    let cluster = Cluster::with_senders(1, &ClusterVersion::new(Version::NEWEST), |kv| Arc::new(Far(kv)));
+    let cluster = Cluster::far(1, Duration::from_millis(300));
     let daily = NewSchedule { recurrence: Recurrence::parse("@daily").unwrap(), ..new() };
     cluster.gateway.create_schedule(daily, &|_| Ok(false)).await.unwrap();
     let (name, began) = (ScheduleRef::Name("s".into()), tokio::time::Instant::now());
