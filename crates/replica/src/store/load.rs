@@ -63,6 +63,11 @@ impl Store {
         self.0.get(range).is_some_and(|replica| replica.is_leading())
     }
 
+    /// The leaseholder of a range, as far as its replica here knows.
+    pub fn leaseholder(&self, range: RangeId) -> Option<NodeId> {
+        self.0.get(range)?.leaseholder()
+    }
+
     /// Waits until the replica of a range here leads, or knows another leader.
     pub async fn wait_until_led(&self, range: RangeId) {
         if let Some(replica) = self.0.get(range) {

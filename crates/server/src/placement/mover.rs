@@ -63,7 +63,11 @@ impl Mover {
         match step.change {
             Change::Leader { to } => {
                 self.check_target(step, to).await?;
-                self.transfer(step, to).await
+                self.transfer(step, to).await?;
+                match self.store.leaseholder(step.range) {
+                    Some(other) if other != to => Err(format!("node {} was elected instead", other.0)),
+                    _ => Ok(()),
+                }
             }
             Change::Merge { right, generation } | Change::Join { right, generation } => {
                 let is_join = matches!(step.change, Change::Join { .. });
