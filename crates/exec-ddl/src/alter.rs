@@ -208,10 +208,9 @@ impl Ddl<'_> {
                     ));
                 }
                 if *schema != new.schema {
-                    self.is_taken(*schema, &new.name, false)?;
-                    new.indexes
-                        .iter()
-                        .try_for_each(|index| self.is_taken(*schema, &index.name, false).map(drop))?;
+                    for name in [&new.name].into_iter().chain(new.indexes.iter().map(|index| &index.name)) {
+                        self.in_schema(*schema, self.is_taken(*schema, name, false))?;
+                    }
                 }
                 new.schema = *schema;
             }

@@ -41,6 +41,14 @@ impl Ddl<'_> {
         }
     }
 
+    /// For SET SCHEMA: adds the schema to the error that says that a name is taken there.
+    pub(super) fn in_schema<T>(&self, schema: DescriptorId, check: Result<T>) -> Result<()> {
+        check.map(drop).map_err(|error| {
+            let schema = self.catalog().schema_by_id(schema).map_or("", |schema| &schema.name);
+            Error::new(error.code(), format!("{} in schema \"{schema}\"", error.fields().message))
+        })
+    }
+
     /// The name for a constraint of a table: the given one, or a free one. Returns 42710 if the given one is taken.
     pub(super) fn constraint_name(
         &self,

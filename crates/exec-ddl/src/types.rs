@@ -186,7 +186,7 @@ impl Ddl<'_> {
             }
             AlterType::Name(NameChange::Schema(schema)) => {
                 if *schema != new.schema {
-                    self.type_is_free(*schema, &new.name)?;
+                    self.in_schema(*schema, self.type_is_free(*schema, &new.name))?;
                 }
                 new.schema = *schema;
                 views = Some(self.move_in_views(old.id, *schema, &new.name)?);
