@@ -97,7 +97,7 @@ class Activities:
         ]
         # These also run at the end.
         self.checks = [
-            Task("jobs", Jobs(journal, cluster, external, plan.patience).check, pause=29),
+            Task("jobs", Jobs(self.tasks, cluster, external).check, pause=29),
             Task("changefeed's rows", feed.check, pause=47),
             Task("schema", migrations.check, pause=110),
             Task("bank's books", bank.check, pause=190),

@@ -12,7 +12,7 @@ from typing import Any
 from harness import Cluster, Node
 
 from .journal import Journal
-from .tasks import NotYet
+from .tasks import NotYet, Tasks
 
 JOB_SECONDS_MAX = 300
 # A migration is rolled back with its connection, or with 53100. Its client fails the run if no disk was full then.
@@ -59,13 +59,15 @@ def file_sizes(folder: pathlib.Path) -> dict[pathlib.Path, int]:
 
 
 class Jobs:
-    def __init__(self, journal: Journal, cluster: Cluster, external: pathlib.Path, patience: float) -> None:
-        self.journal, self.cluster, self.external, self.patience = journal, cluster, external, patience
+    def __init__(self, tasks: Tasks, cluster: Cluster, external: pathlib.Path) -> None:
+        self.tasks, self.journal, self.cluster, self.external = tasks, tasks.journal, cluster, external
         self.reported: set[int] = set()
 
     def check(self) -> None:
+        asked = self.journal.now()
         jobs = self.cluster[0].records("SHOW JOBS")
-        for job_id, finding in of_jobs(jobs, time.time(), JOB_SECONDS_MAX * self.patience).items():
+        had_full_disk = asked <= self.tasks.disk_full_until
+        for job_id, finding in of_jobs(jobs, time.time(), JOB_SECONDS_MAX * self.tasks.patience, had_full_disk).items():
             if job_id not in self.reported:
                 self.reported.add(job_id)
                 self.journal.found(finding)
@@ -80,7 +82,7 @@ class Jobs:
         })
 
 
-def of_jobs(jobs: Iterable[dict[str, Any]], now: float, seconds_max: float) -> dict[int, str]:
+def of_jobs(jobs: Iterable[dict[str, Any]], now: float, seconds_max: float, had_full_disk: bool = False) -> dict[int, str]:
     """A finding for each row of SHOW JOBS that is stuck or has failed, by its id."""
     findings = {}
     for job in jobs:
@@ -88,7 +90,7 @@ def of_jobs(jobs: Iterable[dict[str, Any]], now: float, seconds_max: float) -> d
         if kind == "CHANGEFEED":
             is_fine = status == "running"
         # A full disk pauses a migration, and its session then ends it.
-        elif status in ("running", "reverting") or (kind, status) == ("SCHEMA CHANGE", "paused"):
+        elif status in ("running", "reverting") or (had_full_disk and (kind, status) == ("SCHEMA CHANGE", "paused")):
             is_fine = age <= seconds_max
         else:
             is_abandoned = status == "canceled" or any(cause in (job["error"] or "") for cause in ROLLBACK_CAUSES)

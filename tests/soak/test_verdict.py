@@ -181,7 +181,7 @@ def test_a_task_goes_on_after_errors(journal, tmp_path):
 
 @pytest.mark.parametrize("kind, status, age, is_found", [
     ("BACKUP", "running", 10, False), ("BACKUP", "succeeded", 900, False), ("CHANGEFEED", "running", 900, False), ("SCHEMA CHANGE", "canceled", 10, False),
-    ("SCHEMA CHANGE", "failed", 10, True), ("SCHEMA CHANGE", "paused", 10, False), ("SCHEMA CHANGE", "paused", 900, True), ("BACKUP", "paused", 10, True),
+    ("SCHEMA CHANGE", "failed", 10, True), ("SCHEMA CHANGE", "paused", 10, True), ("BACKUP", "paused", 10, True),
     ("BACKUP", "running", 900, True), ("ROW LEVEL TTL", "failed", 10, True), ("CHANGEFEED", "paused", 10, True), ("SCHEMA CHANGE", "reverting", 900, True),
 ])
 def test_jobs(kind, status, age, is_found):
@@ -194,6 +194,13 @@ def test_jobs(kind, status, age, is_found):
 def test_only_a_migration_may_fail_on_a_full_disk(kind, is_found):
     job = {"job_id": 7, "job_type": kind, "status": "failed", "created": datetime.datetime.now(datetime.UTC), "error": "disk full"}
     assert bool(of_jobs([job], now=0, seconds_max=300)) == is_found
+
+
+@pytest.mark.parametrize("kind, age, is_found", [("SCHEMA CHANGE", 10, False), ("SCHEMA CHANGE", 900, True), ("BACKUP", 10, True)])
+def test_only_a_migration_may_pause_on_a_full_disk(kind, age, is_found):
+    created = datetime.datetime.fromtimestamp(0, datetime.UTC)
+    job = {"job_id": 7, "job_type": kind, "status": "paused", "created": created, "error": None, "running_status": None}
+    assert bool(of_jobs([job], now=age, seconds_max=300, had_full_disk=True)) == is_found
 
 
 def test_tokens():
