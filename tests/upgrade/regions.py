@@ -4,12 +4,12 @@ from typing import Any
 
 import psycopg
 
+from regions.far_waits import REGIONS
 from streams.database import Database
 
 from .member import Member, wait
 from .transfers import Client
 
-REGIONS = ["eu", "us", "asia"]
 DATABASE = "CREATE DATABASE shop PRIMARY REGION eu REGIONS us, asia SURVIVE REGION FAILURE"
 SCHEMA = """
     CREATE TABLE plan (id int PRIMARY KEY, price int NOT NULL) LOCALITY GLOBAL;
