@@ -60,18 +60,19 @@ pub fn run(nodes: usize, seed: u64) -> Result<String, String> {
         "first",
         scripts(|[a, b]| format!("INSERT INTO accounts VALUES ({a}, 0), ({b}, 0)"), 1),
     )?;
-    for (name, statement) in TRANSACTIONS {
-        fleet.run(scripts(statement, 1))?;
-        fleet.wait(CLEAN_UP)?;
-        measure(&mut fleet, name, scripts(statement, ROUNDS))?;
-    }
-    // One client runs these, while all gateways hold read leases.
+    // One client runs these, while all gateways hold read leases. They come before the load, to which placement may react:
+    // the calls of its moves would look like those of DDL.
     for (name, kind) in [("temporary", "TEMP"), ("permanent", "")] {
         fleet.run(scripts(|_| "SELECT count(*) FROM accounts WHERE false".to_owned(), 1))?;
         let create = format!("CREATE {kind} TABLE scratch (id serial PRIMARY KEY)");
         let script =
             [create.as_str(), "ALTER TABLE scratch ADD n int", "ANALYZE scratch", "DROP TABLE scratch"];
         measure(&mut fleet, name, vec![script.map(str::to_owned).to_vec()])?;
+    }
+    for (name, statement) in TRANSACTIONS {
+        fleet.run(scripts(statement, 1))?;
+        fleet.wait(CLEAN_UP)?;
+        measure(&mut fleet, name, scripts(statement, ROUNDS))?;
     }
     Ok(format!("{nodes} nodes and {} ranges, in {} s", leaders.len(), time::now().as_secs()))
 }
