@@ -209,7 +209,7 @@ impl Ddl<'_> {
                 }
                 if *schema != new.schema {
                     for name in [&new.name].into_iter().chain(new.indexes.iter().map(|index| &index.name)) {
-                        self.in_schema(*schema, self.is_taken(*schema, name, false))?;
+                        self.check_relation_moves(*schema, name)?;
                     }
                 }
                 new.schema = *schema;

@@ -141,10 +141,8 @@ impl Ddl<'_> {
             (kind, _) => (sqlstate::DUPLICATE_OBJECT, format!("{} \"{}\"", kind.noun(), object.name)),
         };
         let is_moved = object.id.0 != 0 && object.kind() == AuxiliaryKind::Statistics;
-        match object.schema.filter(|_| is_moved).and_then(|id| self.catalog().schema_by_id(id)) {
-            Some(schema) => {
-                Err(Error::new(code, format!("{what} already exists in schema \"{}\"", schema.name)))
-            }
+        match object.schema.filter(|_| is_moved) {
+            Some(schema) => Err(self.exists_in_schema(code, &what, schema)),
             None => Err(Error::new(code, what + " already exists")),
         }
     }

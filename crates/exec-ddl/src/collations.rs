@@ -91,9 +91,8 @@ impl Ddl<'_> {
         refuse_predefined(old.id)?;
         self.check_collation_schema(new.schema)?;
         if is_renamed && self.catalog().collation(new.schema, &new.name).is_some() {
-            let schema = self.catalog().schema_by_id(new.schema).map_or("", |schema| &schema.name);
-            let message = format!("collation \"{}\" already exists in schema \"{schema}\"", new.name);
-            return Err(Error::new(sqlstate::DUPLICATE_OBJECT, message));
+            let what = format!("collation \"{}\"", new.name);
+            return Err(self.exists_in_schema(sqlstate::DUPLICATE_OBJECT, &what, new.schema));
         }
         let views = is_renamed.then(|| self.move_in_views(old.id, new.schema, &new.name)).transpose()?;
         self.put(old.id, Descriptor::Collation(Arc::new(new)))?;

@@ -41,12 +41,19 @@ impl Ddl<'_> {
         }
     }
 
-    /// For SET SCHEMA: adds the schema to the error that says that a name is taken there.
-    pub(super) fn in_schema<T>(&self, schema: DescriptorId, check: Result<T>) -> Result<()> {
-        check.map(drop).map_err(|error| {
-            let schema = self.catalog().schema_by_id(schema).map_or("", |schema| &schema.name);
-            Error::new(error.code(), format!("{} in schema \"{schema}\"", error.fields().message))
-        })
+    /// The error for an object that is moved or renamed to a name that is taken. `what` is like `type "mood"`.
+    pub(super) fn exists_in_schema(&self, code: &'static str, what: &str, schema: DescriptorId) -> Error {
+        let schema = self.catalog().schema_by_id(schema).map_or("", |schema| &schema.name);
+        Error::new(code, format!("{what} already exists in schema \"{schema}\""))
+    }
+
+    /// Returns 42P07 if a relation with this name cannot move to the schema.
+    pub(super) fn check_relation_moves(&self, schema: DescriptorId, name: &str) -> Result<()> {
+        if self.catalog().relation(schema, name).is_some() {
+            let what = format!("relation \"{name}\"");
+            return Err(self.exists_in_schema(sqlstate::DUPLICATE_TABLE, &what, schema));
+        }
+        Ok(())
     }
 
     /// The name for a constraint of a table: the given one, or a free one. Returns 42710 if the given one is taken.

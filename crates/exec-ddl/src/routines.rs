@@ -73,11 +73,9 @@ impl Ddl<'_> {
             return self.put(new.id, Descriptor::Routine(Arc::new(new)));
         }
         if self.same_signature(&new).is_some() {
-            let schema = self.catalog().schema_by_id(new.schema).map_or("", |schema| &schema.name);
             let types: Vec<String> = new.inputs().map(|param| param.ty.to_string()).collect();
-            let message =
-                format!("function {}({}) already exists in schema \"{schema}\"", new.name, types.join(", "));
-            return Err(Error::new(sqlstate::DUPLICATE_FUNCTION, message));
+            let what = format!("function {}({})", new.name, types.join(", "));
+            return Err(self.exists_in_schema(sqlstate::DUPLICATE_FUNCTION, &what, new.schema));
         }
         let views = self.move_in_views(new.id, new.schema, &new.name)?;
         self.put(new.id, Descriptor::Routine(Arc::new(new)))?;

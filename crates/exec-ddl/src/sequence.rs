@@ -201,7 +201,7 @@ impl Ddl<'_> {
             }
             NameChange::Schema(schema) if *schema == next.schema => return Ok(()),
             NameChange::Schema(schema) => {
-                self.in_schema(*schema, self.is_taken(*schema, &next.name, false))?;
+                self.check_relation_moves(*schema, &next.name)?;
                 next.schema = *schema;
             }
             NameChange::Owner(owner) => {

@@ -185,8 +185,9 @@ impl Ddl<'_> {
                 views = Some(self.move_in_views(old.id, new.schema, name)?);
             }
             AlterType::Name(NameChange::Schema(schema)) => {
-                if *schema != new.schema {
-                    self.in_schema(*schema, self.type_is_free(*schema, &new.name))?;
+                if *schema != new.schema && self.type_is_free(*schema, &new.name).is_err() {
+                    let what = format!("type \"{}\"", new.name);
+                    return Err(self.exists_in_schema(sqlstate::DUPLICATE_OBJECT, &what, *schema));
                 }
                 new.schema = *schema;
                 views = Some(self.move_in_views(old.id, *schema, &new.name)?);
