@@ -1,29 +1,28 @@
 """`--page DIR`: the tables that a release should publish, from one binary.
 
 Each part starts its own servers, and its output becomes a file in DIR once its checks have passed. A later run measures only the
-parts that have no file.
+parts that have no file. The output of each failed attempt stays in DIR too.
 """
 
 import argparse
 import contextlib
 import hashlib
+import io
+import itertools
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import time
+import traceback
 from collections.abc import Callable
 from functools import partial
-
-import psycopg
 
 import capacity.__main__
 import chaos.run
 import sizing.__main__
 from chaos.faults import FAULTS
-from harness import Missing
 
 from . import backups, comparison, cpu, distances, large_statements, memory, queries, schema_changes, sequences, shop, tpcc, vectors
 from .headline import TITLES
@@ -43,6 +42,11 @@ SECONDS_PER_FAULT = 10
 
 def changed(options: argparse.Namespace, **values: object) -> argparse.Namespace:
     return argparse.Namespace(**vars(options) | values)
+
+
+def unused(folder: pathlib.Path, pattern: str) -> pathlib.Path:
+    """The first path that does not exist yet, with a number in the place of `{}`."""
+    return next(path for number in itertools.count(1) if not (path := folder / pattern.format(number)).exists())
 
 
 def transactions(names: list[str], nodes: int, options: argparse.Namespace) -> None:
@@ -134,8 +138,7 @@ def print_gaps(report: list[str]) -> None:
 
 
 def failures(options: argparse.Namespace) -> None:
-    folder, report = options.page / "chaos", list[str]()
-    shutil.rmtree(folder, ignore_errors=True)
+    folder, report = unused(options.page, "chaos-{}"), list[str]()
     seconds = options.pairs * len(FAULT_TITLES) * SECONDS_PER_FAULT
     # A long gap is a figure to publish, and no reason to repeat the run.
     verdict = chaos.run.run(folder, options.binary, 1, seconds, list(FAULT_TITLES), patience=10, every=SECONDS_PER_FAULT, say=report.append)
@@ -179,34 +182,55 @@ def conditions(options: argparse.Namespace) -> str:
             f"- rows: {options.rows:,}; clients: {options.clients}; pairs: {options.pairs}; seconds: {options.seconds}\n")
 
 
+def check_conditions(options: argparse.Namespace) -> None:
+    recorded = options.page / "conditions.txt"
+    if recorded.read_text() != conditions(options):
+        raise Failed(f"{recorded} names another binary, machine or size: choose another directory")
+
+
 def measure(name: str, options: argparse.Namespace) -> None:
-    unfinished = options.page / f"{name}.unfinished"
+    """What a part prints on stderr is stored only if it fails."""
+    unfinished, picture, details = options.page / f"{name}.unfinished", options.page / f"{name}.svg", io.StringIO()
+    picture.unlink(missing_ok=True)
     begun, before = time.monotonic(), cpu.seconds_of_others()
-    with open(unfinished, "w") as file, contextlib.redirect_stdout(file):
-        PARTS[name](options)
-        took = time.monotonic() - begun
-        print(f"\nThis part took {took:.0f} s. Other programs and the kernel used {max(0, cpu.seconds_of_others() - before) / took:.2f} cores.")
+    try:
+        with open(unfinished, "w") as file, contextlib.redirect_stdout(file), contextlib.redirect_stderr(details):
+            PARTS[name](options)
+            took = time.monotonic() - begun
+            print(f"\nThis part took {took:.0f} s. Other programs and the kernel used {max(0, cpu.seconds_of_others() - before) / took:.2f} cores.")
+        # Each node starts from the path, so a build during the part would mix two binaries.
+        check_conditions(options)
+    except BaseException:
+        kept = unfinished.rename(unused(options.page, f"{name}.failed-{{}}.txt"))
+        if picture.exists():
+            picture.rename(kept.with_suffix(".svg"))
+        with open(kept, "a") as file:
+            print("", details.getvalue(), traceback.format_exc(), sep="\n", file=file)
+        print(f"The output of this attempt is in {kept}.", file=sys.stderr)
+        raise
+    sys.stderr.write(details.getvalue())
     unfinished.rename(options.page / f"{name}.md")
 
 
 def run(options: argparse.Namespace) -> None:
     options.page.mkdir(parents=True, exist_ok=True)
-    present, recorded = conditions(options), options.page / "conditions.txt"
-    if recorded.exists() and recorded.read_text() != present:
-        raise Failed(f"{recorded} names another binary, machine or size: choose another directory")
-    recorded.write_text(present)
-    print(present)
+    recorded = options.page / "conditions.txt"
+    if not recorded.exists():
+        recorded.write_text(conditions(options))
+    print(recorded.read_text())
     failed = []
     for name in options.parts or PARTS:
+        check_conditions(options)
         print(f"## {name}", flush=True)
         result = options.page / f"{name}.md"
         try:
             if not result.exists():
                 measure(name, options)
             print(result.read_text())
-        except (AssertionError, Failed, Missing, psycopg.Error) as error:
+        # Some parts parse arguments, and argparse exits if it refuses them.
+        except (Exception, SystemExit) as error:  # noqa: BLE001
             failed.append(name)
-            print(f"FAILED: {error}\n", file=sys.stderr)
+            print(f"FAILED: {type(error).__name__}: {error}\n", file=sys.stderr)
     if options.seconds < SECONDS_MIN:
         print(f"Do not publish these figures: the runs are shorter than {SECONDS_MIN} s.")
     if failed:

@@ -1,5 +1,6 @@
 """The smallest runs of the benchmark, and that it notices wrong results."""
 
+import argparse
 import os
 import pathlib
 import subprocess
@@ -8,7 +9,7 @@ from collections import Counter
 
 import pytest
 
-from . import cpu, large_statements, measure, pgbench, report, shop, tpcc
+from . import cpu, large_statements, measure, page, pgbench, report, shop, tpcc
 from .measure import Run, Side, alternate
 from .servers import Failed, Server
 from .workloads import WORKLOADS
@@ -37,16 +38,81 @@ def test_the_headline():
 
 @pytest.mark.long
 def test_the_page_keeps_finished_parts_and_mixes_no_conditions(tmp_path):
-    page = f"--page {tmp_path} --clients 2 --parts"
+    parts = f"--page {tmp_path} --clients 2 --parts"
     with pytest.raises(AssertionError, match="needs --pgvector"):
-        bench(f"{page} vectors,hot-1")
+        bench(f"{parts} vectors,hot-1")
     [finished] = tmp_path.glob("*.md")
     written = finished.stat().st_mtime_ns
-    hot, _, *steps = bench(f"{page} hot-1,large-1")
+    hot, _, *steps = bench(f"{parts} hot-1,large-1")
     assert hot[:3] == ["increment of one hot row", "1", "2"] and finished.stat().st_mtime_ns == written
     assert [row[0] for row in steps] == list(large_statements.STEPS)
     with pytest.raises(AssertionError, match="another binary, machine or size"):
-        bench(f"{page} hot-1 --rows 2000")
+        bench(f"{parts} hot-1 --rows 2000")
+
+
+@pytest.fixture
+def fake_page(tmp_path):
+    """The options of `--page`, with programs that only tell a version."""
+    for name in ("holdfast", "postgres"):
+        (tmp_path / name).write_text("#!/bin/sh\necho 1.0\n")
+        (tmp_path / name).chmod(0o755)
+    return argparse.Namespace(page=tmp_path / "page", binary=str(tmp_path / "holdfast"), postgres=tmp_path, parts=None,
+                              rows=1000, clients=[1], pairs=1, seconds=1)
+
+
+@pytest.mark.parametrize("error", [KeyError, SystemExit])
+def test_each_failed_attempt_of_a_fake_part_stays_and_the_others_go_on(fake_page, monkeypatch, error):
+    rates = iter([10, 20])
+
+    def bad(options):
+        rate = next(rates)
+        print(f"rate {rate}")
+        (options.page / "bad.svg").write_text(f"plot {rate}")
+        raise error("unexpected")
+
+    monkeypatch.setattr(page, "PARTS", {"bad": bad, "good": lambda _: print("a table")})
+    for _ in range(2):
+        with pytest.raises(Failed, match=r"^bad\. The same command"):
+            page.run(fake_page)
+    files = {path.name: path.read_text() for path in fake_page.page.iterdir()}
+    for number, rate in ((1, 10), (2, 20)):
+        kept = files.pop(f"bad.failed-{number}.txt")
+        assert kept.startswith(f"rate {rate}\n") and "Traceback" in kept and f"{error.__name__}: " in kept
+        assert files.pop(f"bad.failed-{number}.svg") == f"plot {rate}"
+    assert set(files) == {"conditions.txt", "good.md"} and files["good.md"].startswith("a table\n")
+
+
+def test_a_fake_part_that_replaces_the_binary_ends_the_page(fake_page, monkeypatch):
+    def build(options):
+        pathlib.Path(options.binary).write_text("#!/bin/sh\necho 1.0 # The same version.\n")
+
+    monkeypatch.setattr(page, "PARTS", {"before": print, "during": build, "after": print})
+    with pytest.raises(Failed, match="another binary"):
+        page.run(fake_page)
+    assert {path.name for path in fake_page.page.iterdir()} == {"conditions.txt", "before.md", "during.failed-1.txt"}
+
+
+def test_a_failed_fake_part_keeps_all_output_of_tpcc(fake_page, monkeypatch):
+    outputs = [(0, "a good run"), (1, "a long run\n" * 1000)]
+    answers = iter(outputs)
+    monkeypatch.setattr(tpcc, "holdfast", lambda *_, **__: next(answers))
+    monkeypatch.setattr(page, "PARTS", {"tpcc": lambda options: [tpcc.workload(Database(""), options, "run") for _ in outputs]})
+    with pytest.raises(Failed):
+        page.run(fake_page)
+    assert all(printed in (fake_page.page / "tpcc.failed-1.txt").read_text() for _, printed in outputs)
+
+
+def test_each_fake_chaos_run_keeps_its_report(fake_page, monkeypatch):
+    def chaos_run(folder, *_, **__):
+        folder.mkdir()
+        (folder / "report.txt").touch()
+        return "fail"
+
+    monkeypatch.setattr(page.chaos.run, "run", chaos_run)
+    for _ in range(2):
+        with pytest.raises(Failed):
+            page.run(page.changed(fake_page, parts=["failures"]))
+    assert sorted(path.parent.name for path in fake_page.page.glob("*/report.txt")) == ["chaos-1", "chaos-2"]
 
 
 @pytest.mark.long

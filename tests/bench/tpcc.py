@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import statistics
+import sys
 
 from harness import holdfast, plot
 from harness.workload import PROGRESS
@@ -95,6 +96,7 @@ def scale_down(options: argparse.Namespace) -> int:
 def workload(server: Server, options: argparse.Namespace, command: str, *arguments: str) -> str:
     urls = [f"--url={gateway}" for gateway in server.gateways()]
     status, printed = holdfast("workload", command, "tpcc", *arguments, *urls, binary=options.binary, timeout=None)
+    print(f"holdfast workload {command} tpcc", *arguments, *urls, f"\n{printed}", file=sys.stderr)
     if status:
         raise Failed(f"holdfast workload {command}: {printed[-3000:]}")
     return printed
