@@ -104,7 +104,7 @@ def ordered_sequences(options: argparse.Namespace) -> None:
 def growing_cluster(workload: str, options: argparse.Namespace) -> None:
     picture = options.page / f"capacity-{workload}.svg"
     capacity.__main__.run(capacity.__main__.parse([options.binary, f"--workloads={workload}", "--nodes=3,9", f"--plot={picture}",
-                                                   f"--settle={options.seconds * 5 // 2}", f"--seconds={options.seconds}"]))
+                                                   f"--settle={5 * options.seconds}", f"--seconds={options.seconds}"]))
     print(f"\n![The rate while the cluster grows from three nodes to nine]({picture.name})")
 
 

@@ -44,10 +44,8 @@ def parse(words: list[str]) -> argparse.Namespace:
     return options
 
 
-def measure(workload: Workload, options: argparse.Namespace) -> plot.Lines:
-    """Prints a row for each size. Returns the rate over time, and what it would be in proportion to the smallest cluster."""
-    rates: list[tuple[float, float]] = []
-    proportional: list[tuple[float, float]] = []
+def measure(workload: Workload, options: argparse.Namespace, rates: list[tuple[float, float]], proportional: list[tuple[float, float]]) -> None:
+    """Prints a row for each size. Appends the rate over time, and what it would be in proportion to the smallest cluster."""
     with cluster(options.nodes[0], binary=options.binary, cores=options.cores, folder=options.keep) as nodes, under_load(nodes, workload) as loaded:
         begun = time.monotonic()
 
@@ -67,6 +65,7 @@ def measure(workload: Workload, options: argparse.Namespace) -> plot.Lines:
             grown_at = minutes()
             loaded.grow(count)
             watch(options.settle)
+            retries_before = loaded.retries()
             point = watch(options.seconds)
             if not point.per_second:
                 raise Broken(f"{count} nodes have completed no transaction")
@@ -75,9 +74,8 @@ def measure(workload: Workload, options: argparse.Namespace) -> plot.Lines:
             efficiency = point.per_second / count / rate_of_node
             cpu_ms = 1000 * sum(point.used_cores) / point.per_second
             busy = " to ".join(f"{100 * pick(point.used_cores) / options.cores:.0f}" for pick in (min, max))
-            retries = sum(load.progress().retries for load in loaded.loads)
+            retries = loaded.retries() - retries_before
             print(f"| {workload.title} | {count} | {point.per_second:,.0f} | {efficiency:.2f} | {cpu_ms:.2f} | {busy} % | {retries} |", flush=True)
-    return {"measured": rates, "in proportion": proportional}
 
 
 def run(options: argparse.Namespace) -> None:
@@ -85,9 +83,14 @@ def run(options: argparse.Namespace) -> None:
     panels: dict[str, plot.Lines] = {}
     caption = f"{', then '.join(map(str, options.nodes))} nodes with {options.cores:g} cores each. {options.caption}".strip()
     for name in options.workloads:
-        panels[f"{WORKLOADS[name].title}, a second"] = measure(WORKLOADS[name], options)
-        if options.plot:
-            options.plot.write_text(plot.draw(panels, caption), encoding="utf-8")
+        rates: list[tuple[float, float]] = []
+        proportional: list[tuple[float, float]] = []
+        panels[f"{WORKLOADS[name].title}, a second"] = {"measured": rates, "in proportion": proportional}
+        try:
+            measure(WORKLOADS[name], options, rates, proportional)
+        finally:
+            if options.plot and rates:
+                options.plot.write_text(plot.draw(panels, caption), encoding="utf-8")
     print("\nNo transaction has failed, and the data is consistent.")
 
 

@@ -66,6 +66,10 @@ class LoadedCluster:
         rate = sum((b.transactions - a.transactions) / (b.at - a.at) for a, b in zip(first, last) if b.at > a.at)
         return Measurement(rate, [(after - before) / took for before, after in zip(cpu_before, cpu_after)])
 
+    def retries(self) -> int:
+        """Of all clients so far."""
+        return sum(load.progress().retries for load in self.loads)
+
     def check_no_errors(self) -> None:
         for load in self.loads:
             if errors := load.progress().errors:
