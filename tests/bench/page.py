@@ -94,8 +94,8 @@ def application_queries(nodes: int, options: argparse.Namespace) -> None:
 
 
 def ordered_sequences(options: argparse.Namespace) -> None:
-    report = Report(options.pairs, max(1, options.seconds // 6))
-    sequences.run(changed(options, seconds=report.seconds), report)
+    report = Report(1, options.seconds)
+    sequences.run(options, report)
     if report.failed:
         raise Failed(" ".join(report.notes))
     report.end()

@@ -70,6 +70,7 @@ class Report:
         return runs
 
     def end(self) -> None:
-        print(f"\nMedians of {self.pairs} pairs of runs of {self.seconds} s, with the lowest and the highest ratio. "
-              "CPU is the time of all processes of the server for one transaction.")
+        method = (f"Medians of {self.pairs} pairs of runs of {self.seconds} s, with the lowest and the highest ratio" if self.pairs > 1
+                  else f"One pair of runs of {self.seconds} s")
+        print(f"\n{method}. CPU is the time of all processes of the server for one transaction.")
         print(*self.notes, *([] if self.failed else ["No transaction failed. All sums and counts were right."]), sep="\n")
