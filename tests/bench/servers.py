@@ -153,12 +153,12 @@ class Postgres(Server):
 
     has_app = True
 
-    def __init__(self, stack: contextlib.ExitStack, programs: pathlib.Path, count: int, certs: Certs | None, clients: int) -> None:
+    def __init__(self, stack: contextlib.ExitStack, programs: pathlib.Path, count: int, certs: Certs | None, clients: int, **more: str) -> None:
         self.stack, self.programs, self.certs = stack, programs, certs
         self.folder, self.pids = temporary(stack), []
         # The cache has the default size of Holdfast's. No checkpoint falls into a run.
         self.settings = {"listen_addresses": own_host(), "unix_socket_directories": str(self.folder), "shared_buffers": f"{MEMORY_BYTES // 8 >> 20}MB",
-                         "max_wal_size": "8GB", "checkpoint_timeout": "1h", "max_connections": str(2 * clients + 20)}
+                         "max_wal_size": "8GB", "checkpoint_timeout": "1h", "max_connections": str(2 * clients + 20), **more}
         if certs:
             for end in ("crt", "key"):
                 shutil.copy(certs.folder / f"node.{end}", self.folder)

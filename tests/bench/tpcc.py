@@ -27,8 +27,9 @@ Output = dict[str, dict[str, float]]
 
 def beside_postgres(nodes: int, options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
-        servers = {"Holdfast": Holdfast(stack, options.binary, nodes, None, False, one_leader=False),
-                   "PostgreSQL": Postgres(stack, options.postgres, nodes, None, WAREHOUSES)}
+        # With the default, the row locks of a stock-level become one on the whole table, which causes false conflicts.
+        postgres = Postgres(stack, options.postgres, nodes, None, WAREHOUSES, max_pred_locks_per_transaction="1024")
+        servers = {"Holdfast": Holdfast(stack, options.binary, nodes, None, False, one_leader=False), "PostgreSQL": postgres}
         servers["PostgreSQL"].sql("GRANT CREATE ON DATABASE postgres TO app")
         for server in servers.values():
             load(server, options)
