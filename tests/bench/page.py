@@ -16,7 +16,7 @@ import subprocess
 import sys
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 
 import capacity.__main__
@@ -28,8 +28,8 @@ from . import backups, comparison, cpu, distances, large_statements, memory, que
 from .headline import TITLES
 from .measure import AFTER_LOAD, Side, alternate, prepare
 from .report import Report, figures, print_heading, print_row
-from .servers import MEMORY_BYTES, Failed, Holdfast, Postgres
-from .workloads import WORKLOADS
+from .servers import MEMORY_BYTES, Failed, Holdfast, Postgres, Server
+from .workloads import WORKLOADS, Workload
 
 CLIENTS = [1, 16]
 # The default of `--seconds`, from which most other lengths follow.
@@ -51,6 +51,9 @@ def unused(folder: pathlib.Path, pattern: str) -> pathlib.Path:
 
 def transactions(names: list[str], nodes: int, options: argparse.Namespace) -> None:
     """The workloads run one after the other on the same servers, with the method of `--headline`."""
+    def sides(chosen: Mapping[str, Server], workload: Workload, clients: int) -> list[Side]:
+        return [Side(label, server, workload, clients, spread=nodes == 1 or label != "one node") for label, server in chosen.items()]
+
     workloads = {name: WORKLOADS[name](options.rows, None) for name in names}
     print_heading(["workload", "nodes", "clients", "at", "ratio", "Holdfast", "PostgreSQL", "CPU time of each"])
     retried = 0
@@ -62,9 +65,11 @@ def transactions(names: list[str], nodes: int, options: argparse.Namespace) -> N
         for server in servers.values():
             prepare(server, list(workloads.values()))
         for name, workload in workloads.items():
+            if nodes > 1:
+                # A run that is not counted, in which the clusters arrange their ranges for this workload.
+                alternate(sides(clusters, workload, max(options.clients)), 1, options.seconds)
             for clients in options.clients:
-                sides = [Side(label, server, workload, clients, spread=nodes == 1 or label != "one node") for label, server in servers.items()]
-                *of_clusters, theirs = alternate(sides, options.pairs if clients > 1 else 1, options.seconds).values()
+                *of_clusters, theirs = alternate(sides(servers, workload, clients), options.pairs if clients > 1 else 1, options.seconds).values()
                 for place, ours in zip(clusters, of_clusters):
                     *rates, our_cpu, their_cpu, _ = figures(ours, theirs, bulk=False)
                     print_row([TITLES[name], str(nodes), str(clients), place, *rates, f"{our_cpu}, {their_cpu}"])

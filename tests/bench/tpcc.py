@@ -33,6 +33,8 @@ def beside_postgres(nodes: int, options: argparse.Namespace) -> None:
         servers["PostgreSQL"].sql("GRANT CREATE ON DATABASE postgres TO app")
         for server in servers.values():
             load(server, options)
+        for server in servers.values():
+            warm_up(server, options)
         runs: dict[str, list[Output]] = {name: [] for name in servers}
         for _ in range(options.pairs):
             for name, server in servers.items():
@@ -49,6 +51,7 @@ def long_run(options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
         server = Holdfast(stack, options.binary, 3, None, False, one_leader=False)
         load(server, options)
+        warm_up(server, options)
         output = run(server, options, seconds)
         intervals = {float(label.removesuffix("s")) / 60: line for label, line in output.items() if PROGRESS.match(f"{label} ")}
         rates = [line["per_s"] for line in intervals.values()]
@@ -64,10 +67,14 @@ def long_run(options: argparse.Namespace) -> None:
 
 
 def load(server: Server, options: argparse.Namespace) -> None:
-    """A short run warms the caches."""
     workload(server, options, "init", f"--warehouses={WAREHOUSES}", f"--scale-down={scale_down(options)}")
     server.finish_load()
-    workload(server, options, "run", f"--clients={WAREHOUSES}", f"--duration={max(1, options.seconds // 3)}s")
+
+
+def warm_up(server: Server, options: argparse.Namespace) -> None:
+    """A short run warms the caches. A cluster needs a longer one, in which it arranges its ranges."""
+    seconds = options.seconds if isinstance(server, Holdfast) and len(server.nodes) > 1 else max(1, options.seconds // 3)
+    workload(server, options, "run", f"--clients={WAREHOUSES}", f"--duration={seconds}s")
     cpu.becomes_quiet(server.pids, AFTER_LOAD)
 
 
