@@ -118,7 +118,7 @@ def test_each_fake_chaos_run_keeps_its_report(fake_page, monkeypatch):
 @pytest.mark.long
 def test_tpcc_runs_on_both_servers(tmp_path):
     ours, theirs = bench(f"--page {tmp_path} --parts tpcc-1 --seconds 3")
-    assert (ours[0], theirs[0]) == ("Holdfast", "PostgreSQL") and float(ours[2]) > 0
+    assert (ours[0], theirs[0]) == ("Holdfast", "PostgreSQL") and float(ours[3]) > 0
     assert "All consistency conditions hold" in (tmp_path / "tpcc-1.md").read_text()
 
 

@@ -25,24 +25,35 @@ COLUMNS = ["transactions", "new orders a minute", "p50", "p99", "longest", "retr
 Output = dict[str, dict[str, float]]
 
 
+class AtOneNode(Holdfast):
+    """All clients use the node that leads most ranges."""
+
+    def gateways(self) -> list[str]:
+        return [self.client()]
+
+
 def beside_postgres(nodes: int, options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
         # With the default, the row locks of a stock-level become one on the whole table, which causes false conflicts.
         postgres = Postgres(stack, options.postgres, nodes, None, WAREHOUSES, max_pred_locks_per_transaction="1024")
-        servers = {"Holdfast": Holdfast(stack, options.binary, nodes, None, False, one_leader=False), "PostgreSQL": postgres}
-        servers["PostgreSQL"].sql("GRANT CREATE ON DATABASE postgres TO app")
+        postgres.sql("GRANT CREATE ON DATABASE postgres TO app")
+        # Leases follow their clients, so each place of the clients has its own cluster.
+        places = {"one node": AtOneNode, "all nodes": Holdfast} if nodes > 1 else {"one node": Holdfast}
+        servers: dict[str, Server] = {place: kind(stack, options.binary, nodes, None, False, one_leader=False) for place, kind in places.items()}
+        servers["primary"] = postgres
         for server in servers.values():
             load(server, options)
         for server in servers.values():
             warm_up(server, options)
-        runs: dict[str, list[Output]] = {name: [] for name in servers}
+        runs: dict[str, list[Output]] = {place: [] for place in servers}
         for _ in range(options.pairs):
-            for name, server in servers.items():
-                runs[name].append(run(server, options, options.seconds))
-        ours, theirs = ([output["total"]["per_s"] for output in side] for side in runs.values())
-        print_heading(["server", "nodes", "ratio", *COLUMNS])
-        print_row(["Holdfast", str(nodes), ratio(ours, theirs), *cells(runs["Holdfast"])])
-        print_row(["PostgreSQL", str(nodes), "", *cells(runs["PostgreSQL"])])
+            for place, server in servers.items():
+                runs[place].append(run(server, options, options.seconds))
+        *of_clusters, theirs = ([output["total"]["per_s"] for output in side] for side in runs.values())
+        print_heading(["server", "nodes", "clients at", "ratio", *COLUMNS])
+        for place, ours in zip(places, of_clusters):
+            print_row(["Holdfast", str(nodes), place, ratio(ours, theirs), *cells(runs[place])])
+        print_row(["PostgreSQL", str(nodes), "primary", "", *cells(runs["primary"])])
         check(list(servers.values()), options)
 
 
