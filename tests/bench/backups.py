@@ -81,7 +81,7 @@ def copies(options: argparse.Namespace, size: int) -> None:
                 shutil.rmtree(folder / name)
         for name, other in (("BACKUP", "pg_dump"), ("RESTORE", "pg_restore")):
             print(f"| {name} of {size} MB | {ratio(seconds[other], seconds[name])} | {statistics.median(seconds[name]):.1f} s, "
-                  f"{other} {statistics.median(seconds[other]):.1f} s; memory grew by up to {max(peaks[name])} MB |", flush=True)
+                  f"{other} {statistics.median(seconds[other]):.1f} s; memory grew by up to {max(peaks[name])} MiB |", flush=True)
 
 
 def costs(options: argparse.Namespace) -> None:

@@ -54,7 +54,7 @@ def execute(server: Server, statement: str, data: bytes) -> tuple[float, object]
 
 
 def run_pair(options: argparse.Namespace, customers: int, data: bytes) -> tuple[dict[str, list[float]], int]:
-    """Runs all steps on new servers. Returns the seconds of both sides for each step, and the peak memory of a node in MB."""
+    """Runs all steps on new servers. Returns the seconds of both sides for each step, and the peak memory of a node in MiB."""
     with contextlib.ExitStack() as stack:
         ours = Holdfast(stack, options.binary, options.nodes, None, False, one_leader=False)
         servers = [ours, Postgres(stack, options.postgres, options.nodes, None, 1)]
@@ -84,4 +84,4 @@ def run(options: argparse.Namespace) -> None:
     for name in STEPS:
         ours, theirs = ([seconds[name][side] for seconds, _ in pairs] for side in (0, 1))
         print_row([name, ratio(theirs, ours), *(f"{figure(statistics.median(side))} s" for side in (ours, theirs))])
-    print(f"\nThe peak memory of a node was {max(peak for _, peak in pairs):,} MB.")
+    print(f"\nThe peak memory of a node was {max(peak for _, peak in pairs):,} MiB.")

@@ -49,7 +49,7 @@ class Transaction:
 class Kill:
     node: Node
     at: float
-    # The most memory of that process, in MB.
+    # The most memory of that process, in MiB.
     peak: int
 
     def touches(self, transaction: Transaction) -> bool:
@@ -177,7 +177,7 @@ def change(name: str, clients: Clients, victim: Node) -> int:
     peak = max(kill.peak if kill else 0, *(megabytes(node.process.pid, "VmHWM") for node in nodes))
     # If the statement has ended while the node was down, only the errors of the time after it count.
     during = [it for it in done if it.begun <= ended or it.error]
-    unexplained = report(f"`{CHANGES[name]}`", ended - begun, during, kill, f"{peak} MB, from {before} MB")
+    unexplained = report(f"`{CHANGES[name]}`", ended - begun, during, kill, f"{peak} MiB, from {before} MiB")
     for notice in notices:
         print(f"NOTICE: {notice}", file=sys.stderr, flush=True)
     return unexplained
@@ -257,7 +257,7 @@ def beside_postgres(options: argparse.Namespace, rows: int) -> None:
             other.append(timed(theirs, partial(theirs.sql, create)))
             for server in (ours, theirs):
                 server.sql("DROP INDEX by_balance")
-        row(f"{rows:,}", ratio(other, own), f"{statistics.median(own):.2f} s", f"{statistics.median(other):.2f} s", f"{max(peaks)} MB")
+        row(f"{rows:,}", ratio(other, own), f"{statistics.median(own):.2f} s", f"{statistics.median(other):.2f} s", f"{max(peaks)} MiB")
 
 
 def run(options: argparse.Namespace) -> None:
