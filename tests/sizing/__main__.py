@@ -49,6 +49,7 @@ def run(node: Node, options: argparse.Namespace) -> list[meter.Usage]:
     with step("COPY") as usage:
         bank.load(node, accounts, options.row_bytes)
         usage.notes = stored(node)
+    sizes = ratios(node, accounts * options.row_bytes, usage.written_bytes)
     with step("ANALYZE"):
         node.sql("ANALYZE accounts")
     with step("CREATE INDEX"):
@@ -73,6 +74,7 @@ def run(node: Node, options: argparse.Namespace) -> list[meter.Usage]:
     with step("idle again") as usage:
         time.sleep(options.idle_seconds)
         usage.notes = stored(node)
+    print(f"\n{sizes}")
     return steps
 
 
@@ -80,6 +82,13 @@ def stored(node: Node) -> str:
     metrics = node.metrics()
     data_bytes = metrics['holdfast_storage_disk_bytes{engine="data"}']
     return f"{data_bytes / 1e9:.2f} GB in {len(meter.table_files(node)):,} files and {metrics['holdfast_range_replicas']:,.0f} ranges"
+
+
+def ratios(node: Node, loaded_bytes: int, written_bytes: int) -> str:
+    metrics = node.metrics()
+    data_bytes = metrics['holdfast_storage_disk_bytes{engine="data"}']
+    return (f"For each byte of the rows, COPY wrote {written_bytes / loaded_bytes:.1f} bytes and left {data_bytes / loaded_bytes:.2f} on the disk. "
+            f"There was then one range for {loaded_bytes / 1e6 / metrics['holdfast_range_replicas']:,.0f} MB of rows.")
 
 
 def main(words: list[str]) -> None:
