@@ -25,6 +25,7 @@ use crate::cluster::call_service::CallService;
 use crate::cluster::join_service::JoinService;
 use crate::cluster::{Identity, successor};
 use crate::config::Config;
+use crate::placement::mover::Mover;
 use crate::placement::overview::Overview;
 use crate::repair::Repair;
 use crate::{http, listen};
@@ -173,6 +174,12 @@ impl Node {
     /// What this node says about its disk.
     pub fn condition(&self) -> rpc::Condition {
         self.network.condition()
+    }
+
+    /// Carries out moves of the ranges that this node leads.
+    pub fn mover(&self) -> Mover {
+        let peers = self.quorum_wait.ranges.peers.clone();
+        Mover { store: self.store.clone(), overview: self.overview.clone(), peers }
     }
 
     /// The checks and repairs of this node.

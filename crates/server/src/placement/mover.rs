@@ -64,6 +64,8 @@ impl Mover {
             Change::Leader { to } => {
                 self.check_target(step, to).await?;
                 self.transfer(step, to).await?;
+                // Only here is the new leaseholder the result. Other moves go on with whichever node is elected, or
+                // are refused by a node that does not lead.
                 match self.store.leaseholder(step.range) {
                     Some(other) if other != to => Err(format!("node {} was elected instead", other.0)),
                     _ => Ok(()),

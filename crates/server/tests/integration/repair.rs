@@ -7,29 +7,7 @@ use server::repair::{RangeReport, RepairAnswer, RepairQuestion, Verdict};
 use storage::{Engine as _, MemEngine, Space, WriteBatch};
 use tokio_postgres::Client;
 
-use crate::support::TestNode;
-
-const SOON: Duration = Duration::from_secs(60);
-
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !holds().await {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(SOON, waiting).await.unwrap_or_else(|_| panic!("{what}: never"));
-}
-
-async fn add_node(nodes: &mut Vec<TestNode>, check_interval: Duration) {
-    let (data, log) = MemEngine::pair();
-    let join: Vec<String> = nodes.iter().map(|node| node.node.rpc_addr.clone()).collect();
-    let adjust = |config: &mut server::Config| {
-        config.bootstrap_expect = join.is_empty().then_some(1);
-        (config.join, config.check_interval) = (join, check_interval);
-        config.max_offset = Duration::from_millis(250);
-    };
-    nodes.push(TestNode::start_on(data, log, adjust).await);
-}
+use crate::support::{SOON, TestNode, add_node, until};
 
 /// Three nodes with one range, which the first one leads, and a client of the first one.
 async fn three(check_interval: Duration) -> (Vec<TestNode>, Client) {

@@ -116,6 +116,30 @@ pub async fn start(
     (node, temp)
 }
 
+pub const SOON: Duration = Duration::from_secs(60);
+
+/// Waits for a condition.
+pub async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    let waiting = async {
+        while !holds().await {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(SOON, waiting).await.unwrap_or_else(|_| panic!("{what}: never"));
+}
+
+/// Starts a cluster, or adds a node to it.
+pub async fn add_node(nodes: &mut Vec<TestNode>, check_interval: Duration) {
+    let (data, log) = MemEngine::pair();
+    let join: Vec<String> = nodes.iter().map(|node| node.node.rpc_addr.clone()).collect();
+    let adjust = |config: &mut Config| {
+        config.bootstrap_expect = join.is_empty().then_some(1);
+        (config.join, config.check_interval) = (join, check_interval);
+        config.max_offset = Duration::from_millis(250);
+    };
+    nodes.push(TestNode::start_on(data, log, adjust).await);
+}
+
 /// The SQLSTATE of an error that the server sent.
 pub fn code(error: &Error) -> &str {
     error.code().map_or("none", |code| code.code())
