@@ -6,11 +6,16 @@ use std::time::Duration;
 use base::env::Rng;
 use base::thresholds::{Draw, DrawError};
 
+use crate::faults::Outage;
 use crate::{Options, world};
 
 /// With tiny batches, a statement needs a round trip for every few rows. On a slower network it would miss the time
 /// limits of a run, so such runs test the defaults.
 const LATENCY_MAX: Duration = Duration::from_millis(10);
+
+/// For the same reason, if a round of a log takes seconds: with one small entry in each round, the background work of the
+/// nodes alone would fill the log of the system's range.
+const SLOW_QUORUM_PINS: &str = "raft.entries_in_flight=default,raft.entry_bytes=default";
 
 /// When Raft groups change.
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -58,6 +63,12 @@ fn apply(options: &Options, is_forced: bool) -> Result<(), DrawError> {
     let are_drawn = is_fast && !options.default_thresholds && !options.original;
     ARE_DRAWN.store(are_drawn, Ordering::Relaxed);
     let pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);
+    let has_slow_quorum = Outage::after_clients(options).is_some_and(|outage| outage.has_slow_quorum)
+        || options
+            .outage
+            .as_deref()
+            .is_some_and(|name| Outage::named(name).is_ok_and(|it| it.has_slow_quorum));
+    let pins = if has_slow_quorum { format!("{SLOW_QUORUM_PINS},{pins}") } else { pins };
     let pins = match RaftGroups::of(options) {
         RaftGroups::Off => format!("kv.raft_groups.enabled=0,{pins}"),
         RaftGroups::ByLoad => pins,

@@ -192,12 +192,10 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let summary = format!(
         "{names} with {drawn}faults {faults}: {succeeded} steps succeeded, {failed} failed, in {took} s"
     );
-    if options.original || has_regions || !options.faults.is_empty() || !options.workloads.is_empty() {
-        return Ok(summary);
-    }
+    let Some(outage) = Outage::after_clients(options) else { return Ok(summary) };
     // The clients of the workloads expect no more faults.
     drop(clients);
-    Ok(format!("{summary}; {}", check_progress(&mut cluster, Outage::of_run(options))?))
+    Ok(format!("{summary}; {}", check_progress(&mut cluster, outage)?))
 }
 
 /// The first choice of a run. Like the others, it is drawn even if an option replaces it, so that the option changes no

@@ -30,6 +30,8 @@ pub struct Outage {
     pub serves_within: Duration,
     /// The same for their readiness, if that may take longer than a whole round.
     pub ready_within: Duration,
+    /// Some ranges need seconds for each round of their log.
+    pub has_slow_quorum: bool,
     /// Other kinds whose endless form it is too.
     stands_for: &'static [&'static str],
 }
@@ -110,7 +112,8 @@ const OUTAGES: &[Outage] = &[
     // A healthy node starts after 6 s, and looks for the victim for 5 s. R2 then lets it wait 30 s for the victim's ranges.
     outage("understudy", |dice| again::draw(understudy::draw, Then::Stay, dice), Wavers)
         .within(6 + 4 * 3 * 3)
-        .ready(6 + 5 + 30 + 2),
+        .ready(6 + 5 + 30 + 2)
+        .slow_quorum(),
     outage("lone-learner", lone_learner::draw, Wavers),
     outage("region-cut", lost_region::draw_cut, Returns),
     outage("region-kill", lost_region::draw_kill, Lost),
@@ -123,6 +126,7 @@ const fn outage(name: &'static str, draw: Draw, fate: Fate) -> Outage {
         fate,
         serves_within: Duration::from_secs(10),
         ready_within: Duration::ZERO,
+        has_slow_quorum: false,
         stands_for: &[],
     }
 }
@@ -139,20 +143,25 @@ impl Outage {
         })
     }
 
-    /// The outage that follows the other checks of a run without regions.
+    /// The outage that follows the other checks of a run, unless it has regions or its options choose what it does.
     ///
     /// Consecutive seeds take the first outages in turn. Each pass begins one later, so that an outage meets all the
     /// other settings that depend on a remainder of the seed. Half of the seeds draw one of the others instead, from a
     /// generator of their own, so that no other choice depends on the list.
-    pub fn of_run(options: &Options) -> &'static Outage {
+    pub fn after_clients(options: &Options) -> Option<&'static Outage> {
+        let has_one_check = options.garbage || options.record_collection || options.outage.is_some();
+        let is_chosen = options.original || !options.faults.is_empty() || !options.workloads.is_empty();
+        if has_one_check || is_chosen || crate::regions::node_count(options).is_some() {
+            return None;
+        }
         let (seed, count) = (options.seed, IN_TURN as u64);
         let rng = Rng::new(seed ^ (1 << 62));
         if options.outages_in_turn || rng.below(2) == 0 {
-            return &OUTAGES[((seed % count + seed / count) % count) as usize];
+            return Some(&OUTAGES[((seed % count + seed / count) % count) as usize]);
         }
         let others: Vec<&Outage> =
             OUTAGES[IN_TURN..].iter().filter(|outage| !outage.name.starts_with("region")).collect();
-        others[rng.below(others.len() as u64) as usize]
+        Some(others[rng.below(others.len() as u64) as usize])
     }
 
     /// A line for each outage: its name, its fate, and the seconds within which the healthy nodes serve.
@@ -175,6 +184,10 @@ impl Outage {
 
     const fn ready(self, seconds: u64) -> Outage {
         Outage { ready_within: Duration::from_secs(seconds), ..self }
+    }
+
+    const fn slow_quorum(self) -> Outage {
+        Outage { has_slow_quorum: true, ..self }
     }
 
     const fn within(self, seconds: u64) -> Outage {
