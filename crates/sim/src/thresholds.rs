@@ -63,11 +63,9 @@ fn apply(options: &Options, is_forced: bool) -> Result<(), DrawError> {
     let are_drawn = is_fast && !options.default_thresholds && !options.original;
     ARE_DRAWN.store(are_drawn, Ordering::Relaxed);
     let pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);
-    let has_slow_quorum = Outage::after_clients(options).is_some_and(|outage| outage.has_slow_quorum)
-        || options
-            .outage
-            .as_deref()
-            .is_some_and(|name| Outage::named(name).is_ok_and(|it| it.has_slow_quorum));
+    let named = options.outage.as_deref().and_then(|name| Outage::named(name).ok());
+    let has_slow_quorum =
+        named.or(Outage::after_clients(options)).is_some_and(|outage| outage.has_slow_quorum);
     let pins = if has_slow_quorum { format!("{SLOW_QUORUM_PINS},{pins}") } else { pins };
     let pins = match RaftGroups::of(options) {
         RaftGroups::Off => format!("kv.raft_groups.enabled=0,{pins}"),
