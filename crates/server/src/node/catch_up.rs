@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::RangeId;
-use proto::{ClusterView as _, RangeDescriptor};
+use proto::{ClusterView as _, RangeDescriptor, SpanSet};
 use replica::{Followers, Store};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -64,18 +64,33 @@ impl CatchUp {
         loop {
             let Leaders { mut led, mut leaderless } =
                 Leaders::ask(&self.store, &self.peers, Duration::ZERO).await;
+            // R2: a replica without a leader may have missed a split. This node cannot create the new range before it has
+            // applied that, so the new range is waited for as long as the old one.
+            let answered: BTreeSet<RangeId> = led.iter().map(|range| range.descriptor.id).collect();
+            let (outdated, unled): (Vec<_>, Vec<_>) =
+                leaderless.iter().partition(|range| answered.contains(&range.id));
+            let outdated: BTreeSet<RangeId> = outdated.iter().map(|range| range.id).collect();
+            let unled: SpanSet = unled.into_iter().flat_map(RangeDescriptor::spans).cloned().collect();
+            let awaits_split = |range: &RangeDescriptor| {
+                range.spans().iter().any(|span| !unled.overlapping(span).is_empty())
+                    && self.store.descriptor(range.id).is_none()
+            };
             led.retain(|range| {
                 // An old leader's range is degraded for as long as any follower is away, which need not be this one.
                 let is_guess_over = range.applied == 0 && start.elapsed() >= ELECTION_MAX;
                 let votes = range.voters.iter().any(|set| set.contains(&me));
-                votes && !is_guess_over && !done.contains(&range.descriptor.id)
+                votes
+                    && !is_guess_over
+                    && !done.contains(&range.descriptor.id)
+                    && !awaits_split(&range.descriptor)
             });
             let deadline = Instant::now() + LAG_MAX;
             while led.iter().any(|range| self.is_behind(range)) && Instant::now() < deadline {
                 sleep(LOOK_EVERY).await;
             }
             let (behind, fine): (Vec<_>, Vec<_>) = led.iter().partition(|range| self.is_behind(range));
-            done.extend(fine.iter().map(|range| range.descriptor.id));
+            // An outdated replica has keys for which no leader has answered. Their ranges show in the next round.
+            done.extend(fine.iter().map(|range| range.descriptor.id).filter(|id| !outdated.contains(id)));
 
             let is_connecting =
                 |range: &RangeDescriptor| range.has_voter(me) && start.elapsed() < CONNECT_MAX;
