@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base::{Key, Span};
 use server::repair::{RangeReport, RepairAnswer, RepairQuestion, Verdict};
-use storage::{Engine as _, MemEngine, Space, WriteBatch};
+use storage::{Engine as _, Space, WriteBatch};
 use tokio_postgres::Client;
 
 use crate::support::{SOON, TestNode, add_node, until};
