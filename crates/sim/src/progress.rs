@@ -54,6 +54,7 @@ pub fn check(
         network: cluster.network.clone(),
         journal: journal.clone(),
         rng: dice.rng.child(),
+        expires_jobs: outage.expires_jobs,
         rows_within: outage.serves_within + extra,
         bound: outage.serves_within + REST_OF_ROUND + extra,
         ready_within: outage.ready_within.max(outage.serves_within + REST_OF_ROUND) + extra,

@@ -32,6 +32,8 @@ pub struct Outage {
     pub ready_within: Duration,
     /// Some ranges need seconds for each round of their log.
     pub has_slow_quorum: bool,
+    /// The clocks pass the time for which the record of a job is kept after its end.
+    pub expires_jobs: bool,
     /// Other kinds whose endless form it is too.
     stands_for: &'static [&'static str],
 }
@@ -70,7 +72,7 @@ const OUTAGES: &[Outage] = &[
     outage("distance", distance::draw, Serves),
     outage("far-bad-clock", far_bad_clock::draw, Returns),
     outage("clock-step", clock_step::draw_brief, Serves),
-    outage("lasting-clock-step", clock_step::draw_lasting, Serves).also(&["clock-step"]),
+    outage("lasting-clock-step", clock_step::draw_lasting, Serves).also(&["clock-step"]).expiring_jobs(),
     outage("wrong-clock-at-boot", clock_step::draw_wrong_boot, Returns),
     outage("frozen-machine", frozen_machine::draw, Returns),
     // Disks.
@@ -127,6 +129,7 @@ const fn outage(name: &'static str, draw: Draw, fate: Fate) -> Outage {
         serves_within: Duration::from_secs(10),
         ready_within: Duration::ZERO,
         has_slow_quorum: false,
+        expires_jobs: false,
         stands_for: &[],
     }
 }
@@ -188,6 +191,10 @@ impl Outage {
 
     const fn slow_quorum(self) -> Outage {
         Outage { has_slow_quorum: true, ..self }
+    }
+
+    const fn expiring_jobs(self) -> Outage {
+        Outage { expires_jobs: true, ..self }
     }
 
     const fn within(self, seconds: u64) -> Outage {

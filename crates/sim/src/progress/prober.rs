@@ -25,6 +25,8 @@ pub struct Prober {
     pub network: Network,
     pub journal: Rc<Journal>,
     pub rng: Rng,
+    /// See [`crate::faults::Outage::expires_jobs`].
+    pub expires_jobs: bool,
     /// The longest time for the probes of rows, with which a round begins.
     pub rows_within: Duration,
     /// The longest time for a round, and for each other wait.
@@ -162,7 +164,11 @@ impl Prober {
     async fn await_job(&self, job: &str) -> Result<(), String> {
         let sql = format!("SHOW JOB {job}");
         let has_ended = |text: &String| text == "succeeded" || text.contains("--gc-ttl");
-        let looking = async || self.ask(&sql).await.ok()?.concat().into_iter().find(has_ended);
+        let looking = async || match self.ask(&sql).await {
+            // Only the record of a job that has ended is removed. It may have ended before the clocks were set forward.
+            Err(Failure::Code(code)) if code == "42704" && self.expires_jobs => Some(code),
+            answer => answer.ok()?.concat().into_iter().find(has_ended),
+        };
         self.retry(time::now(), self.bound, "see the end of the victim's job", looking).await.map(drop)
     }
 
