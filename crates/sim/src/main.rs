@@ -134,6 +134,13 @@ struct Options {
     log: Option<String>,
 }
 
+impl Options {
+    /// Whether the run has only one check, instead of workloads under faults.
+    fn has_one_check(&self) -> bool {
+        self.garbage || self.record_collection || self.outage.is_some() || self.scale.is_some()
+    }
+}
+
 /// A run takes seconds of processor time. If it takes this much, tasks wake each other without end and simulated time
 /// has stopped.
 const LENGTH_MAX: Duration = Duration::from_secs(300);

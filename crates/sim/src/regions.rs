@@ -20,11 +20,8 @@ const WORKLOADS: [&str; 4] =
 
 /// The options, with workloads for regions if it is the turn of their seed.
 pub fn for_some_seeds(mut options: Options) -> Options {
-    let is_special =
-        options.original || options.garbage || options.record_collection || options.outage.is_some();
-    let is_open = options.workloads.is_empty()
-        && options.faults.is_empty()
-        && options.nodes.or(options.scale).is_none();
+    let is_special = options.original || options.has_one_check();
+    let is_open = options.workloads.is_empty() && options.faults.is_empty() && options.nodes.is_none();
     if is_open && !is_special && options.seed % ONE_SEED_OF == ONE_SEED_OF - 1 {
         let names = WORKLOADS[(options.seed / ONE_SEED_OF) as usize % WORKLOADS.len()];
         options.workloads = names.split(',').map(str::to_owned).collect();

@@ -30,11 +30,7 @@ pub enum RaftGroups {
 
 impl RaftGroups {
     fn of(options: &Options) -> RaftGroups {
-        let has_one_check = options.garbage
-            || options.record_collection
-            || options.outage.is_some()
-            || options.scale.is_some();
-        let usual = if has_one_check { RaftGroups::ByLoad } else { RaftGroups::Forced };
+        let usual = if options.has_one_check() { RaftGroups::ByLoad } else { RaftGroups::Forced };
         options.raft_groups.unwrap_or(if options.original { RaftGroups::Off } else { usual })
     }
 }

@@ -152,9 +152,8 @@ impl Outage {
     /// other settings that depend on a remainder of the seed. Half of the seeds draw one of the others instead, from a
     /// generator of their own, so that no other choice depends on the list.
     pub fn after_clients(options: &Options) -> Option<&'static Outage> {
-        let has_one_check = options.garbage || options.record_collection || options.outage.is_some();
         let is_chosen = options.original || !options.faults.is_empty() || !options.workloads.is_empty();
-        if has_one_check || is_chosen || crate::regions::node_count(options).is_some() {
+        if options.has_one_check() || is_chosen || crate::regions::node_count(options).is_some() {
             return None;
         }
         let (seed, count) = (options.seed, IN_TURN as u64);
