@@ -178,8 +178,7 @@ impl Node {
 
     /// Carries out moves of the ranges that this node leads.
     pub fn mover(&self) -> Mover {
-        let peers = self.quorum_wait.ranges.peers.clone();
-        Mover { store: self.store.clone(), overview: self.overview.clone(), peers }
+        Mover::new(&self.quorum_wait.ranges)
     }
 
     /// The checks and repairs of this node.

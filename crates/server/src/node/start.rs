@@ -512,7 +512,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             waits: waits.clone(),
             txns: txns.clone(),
             gateways: gateways.clone(),
-            mover: Mover { store: store.clone(), overview: overview.clone(), peers: peers.clone() },
+            mover: Mover::new(&status),
         });
         store.tell_leaders();
         if *earlier == ProcessId(0) && identity.node == NodeId(1) {
@@ -877,7 +877,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         );
         self.spawn("splitter", splitting);
         let balancer = Balancer {
-            here: Mover { store: store.clone(), overview: overview.clone(), peers: peers.clone() },
+            here: Mover::new(&status),
             coordinator: coordinator.clone(),
             ranges,
             limits: self.config.range_limits,

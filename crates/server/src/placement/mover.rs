@@ -11,6 +11,7 @@ use super::plan::{Change, Move, Reason};
 use super::residency;
 use crate::cluster::calls::Call;
 use crate::cluster::peers::Peers;
+use crate::cluster::range_status::RangeStatuses;
 
 /// A new leaseholder is there long before.
 const TRANSFER_MAX: Duration = Duration::from_secs(10);
@@ -31,6 +32,12 @@ pub struct Mover {
 }
 
 impl Mover {
+    /// For the node that has these ranges.
+    pub fn new(ranges: &RangeStatuses) -> Mover {
+        let RangeStatuses { peers, store, overview } = ranges.clone();
+        Mover { store, overview, peers }
+    }
+
     /// Carries out a move, and returns when it is complete. If this is dropped, the range keeps its replicas.
     ///
     /// # Errors

@@ -122,11 +122,11 @@ fn first_error(steps: Vec<BoxFuture<'_, Result<(), String>>>) -> BoxFuture<'_, O
 
 /// One step for a range. It succeeds only if none was needed.
 async fn advance(ranges: &Ranges, statuses: &RangeStatuses, range: RangeStatus) -> Result<(), String> {
-    let RangeStatuses { peers, store, overview } = statuses.clone();
+    let RangeStatuses { peers, store, .. } = statuses;
     let id = range.descriptor.id;
     let leader = range.leaseholder.ok_or_else(|| format!("{id} has no leaseholder"))?;
     let step = if leader == store.node() {
-        Mover { store, overview, peers }.settle(id).await?
+        Mover::new(statuses).settle(id).await?
     } else {
         peers.call_around(leader, &Call::settle(id)).await.map_err(|error| error.to_string())??
     };

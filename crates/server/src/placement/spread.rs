@@ -55,7 +55,7 @@ pub async fn place(ranges: &RangeStatuses, coordinator: &Coordinator, start: &Ke
         }
         let is_last = matches!(step.change, Change::Leader { .. });
         if leader == store.node() {
-            let mover = Mover { store: store.clone(), overview: overview.clone(), peers: peers.clone() };
+            let mover = Mover::new(ranges);
             Box::pin(mover.execute(&step)).await?;
         } else {
             let answer = peers.call(leader, &Call::carry_out(step)).await;
