@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::{NodeId, Span};
+use base::{NodeId, RangeId, Span};
 use proto::{ClusterView as _, RangeDescriptor, RangeMode, RangeStatus, SpanSet};
 use replica::{Followers, Store};
 use rpc::CallError;
@@ -32,11 +32,32 @@ impl Leaders {
         let here = store.followers(within, |node| peers.is_live(node));
         let (mut led, others) = futures::future::join(here, futures::future::join_all(others)).await;
         led.extend(others.into_iter().flatten());
+        Leaders::new(led, store.descriptors().unwrap_or_default())
+    }
+
+    /// From the answers of the leaders, and the replicas of this node.
+    fn new(mut led: Vec<Followers>, mut replicas: Vec<RangeDescriptor>) -> Leaders {
         led.sort_by(|a, b| a.descriptor.span.start.cmp(&b.descriptor.span.start));
         let covered: SpanSet = led.iter().flat_map(|range| range.descriptor.spans()).cloned().collect();
-        let mut leaderless = store.descriptors().unwrap_or_default();
-        leaderless.retain(|range| !range.spans().iter().all(|span| covered.covers(span)));
-        Leaders { led, leaderless }
+        replicas.retain(|range| !range.spans().iter().all(|span| covered.covers(span)));
+        Leaders { led, leaderless: replicas }
+    }
+
+    /// Those of `leaderless` whose own leader has answered, but not for all keys of the replica, as after a split.
+    pub(crate) fn outdated(&self) -> BTreeSet<RangeId> {
+        let answered = self.answered();
+        self.leaderless.iter().map(|range| range.id).filter(|id| answered.contains(id)).collect()
+    }
+
+    /// All keys of those of `leaderless` whose own leader has not answered.
+    pub(crate) fn unled_keys(&self) -> SpanSet {
+        let answered = self.answered();
+        let unled = self.leaderless.iter().filter(|range| !answered.contains(&range.id));
+        unled.flat_map(RangeDescriptor::spans).cloned().collect()
+    }
+
+    fn answered(&self) -> BTreeSet<RangeId> {
+        self.led.iter().map(|range| range.descriptor.id).collect()
     }
 }
 
@@ -72,10 +93,37 @@ fn from_mode(
 
 #[cfg(test)]
 mod tests {
-    use base::RangeId;
+    use base::Key;
     use proto::ReplicaDescriptor;
 
     use super::*;
+
+    fn descriptor(id: u64, start: u8, end: u8) -> RangeDescriptor {
+        let span = Span::new(Key::from(vec![start]), Key::from(vec![end]));
+        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1, raft_group: None }
+    }
+
+    #[test]
+    fn a_replica_that_missed_a_split_is_outdated_until_a_round_shows_the_new_range() {
+        let (whole, left, right) = (descriptor(1, 0, 9), descriptor(1, 0, 5), descriptor(2, 5, 9));
+        let round = |led: &[&RangeDescriptor], here: &[&RangeDescriptor]| {
+            let led = led.iter().map(|&range| Followers {
+                descriptor: range.clone(),
+                voters: Vec::new(),
+                applied: 1,
+                behind: BTreeSet::new(),
+            });
+            let leaders = Leaders::new(led.collect(), here.iter().copied().cloned().collect());
+            (leaders.outdated(), leaders.unled_keys())
+        };
+        // The new range has no leader yet. Nothing names it before the split is applied here, so it needs another round.
+        assert_eq!(round(&[&left], &[&whole]), (BTreeSet::from([left.id]), SpanSet::default()));
+        assert_eq!(round(&[&left], &[&left, &right]), (BTreeSet::new(), right.key_set()));
+        // If both leaders answer, one round is enough.
+        assert_eq!(round(&[&right, &left], &[&whole]), (BTreeSet::new(), SpanSet::default()));
+        // Without the leader of the old range, the keys of the new one count as unled too.
+        assert_eq!(round(&[&right], &[&whole]), (BTreeSet::new(), whole.key_set()));
+    }
 
     #[test]
     fn the_mode_of_an_old_leader_never_clears_a_follower_that_may_be_behind() {

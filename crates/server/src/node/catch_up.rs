@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::RangeId;
-use proto::{ClusterView as _, RangeDescriptor, SpanSet};
+use proto::{ClusterView as _, RangeDescriptor};
 use replica::{Followers, Store};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -62,15 +62,11 @@ impl CatchUp {
         let mut done: BTreeSet<RangeId> = BTreeSet::new();
         let (start, mut leaderless_since) = (Instant::now(), None);
         loop {
-            let Leaders { mut led, mut leaderless } =
-                Leaders::ask(&self.store, &self.peers, Duration::ZERO).await;
+            let leaders = Leaders::ask(&self.store, &self.peers, Duration::ZERO).await;
+            let (outdated, unled) = (leaders.outdated(), leaders.unled_keys());
+            let Leaders { mut led, mut leaderless } = leaders;
             // R2: a replica without a leader may have missed a split. This node cannot create the new range before it has
             // applied that, so the new range is waited for as long as the old one.
-            let answered: BTreeSet<RangeId> = led.iter().map(|range| range.descriptor.id).collect();
-            let (outdated, unled): (Vec<_>, Vec<_>) =
-                leaderless.iter().partition(|range| answered.contains(&range.id));
-            let outdated: BTreeSet<RangeId> = outdated.iter().map(|range| range.id).collect();
-            let unled: SpanSet = unled.into_iter().flat_map(RangeDescriptor::spans).cloned().collect();
             let awaits_split = |range: &RangeDescriptor| {
                 range.spans().iter().any(|span| !unled.overlapping(span).is_empty())
                     && self.store.descriptor(range.id).is_none()
