@@ -48,8 +48,9 @@ def run(node: Node, options: argparse.Namespace) -> list[meter.Usage]:
     print(f"{accounts:,} rows of {options.row_bytes:,} bytes, {options.memory_mib} MiB of memory\n\n{meter.HEADER}")
     with step("COPY") as usage:
         bank.load(node, accounts, options.row_bytes)
-        usage.notes = stored(node)
-    sizes = ratios(node, accounts * options.row_bytes, usage.written_bytes)
+        metrics = node.metrics()
+        usage.notes = stored(node, metrics)
+    sizes = ratios(metrics, accounts * options.row_bytes, usage.written_bytes)
     with step("ANALYZE"):
         node.sql("ANALYZE accounts")
     with step("CREATE INDEX"):
@@ -73,19 +74,17 @@ def run(node: Node, options: argparse.Namespace) -> list[meter.Usage]:
             raise Broken(output)
     with step("idle again") as usage:
         time.sleep(options.idle_seconds)
-        usage.notes = stored(node)
+        usage.notes = stored(node, node.metrics())
     print(f"\n{sizes}")
     return steps
 
 
-def stored(node: Node) -> str:
-    metrics = node.metrics()
+def stored(node: Node, metrics: dict[str, float]) -> str:
     data_bytes = metrics['holdfast_storage_disk_bytes{engine="data"}']
     return f"{data_bytes / 1e9:.2f} GB in {len(meter.table_files(node)):,} files and {metrics['holdfast_range_replicas']:,.0f} ranges"
 
 
-def ratios(node: Node, loaded_bytes: int, written_bytes: int) -> str:
-    metrics = node.metrics()
+def ratios(metrics: dict[str, float], loaded_bytes: int, written_bytes: int) -> str:
     data_bytes = metrics['holdfast_storage_disk_bytes{engine="data"}']
     return (f"For each byte of the rows, COPY wrote {written_bytes / loaded_bytes:.1f} bytes and left {data_bytes / loaded_bytes:.2f} on the disk. "
             f"There was then one range for {loaded_bytes / 1e6 / metrics['holdfast_range_replicas']:,.0f} MB of rows.")
