@@ -11,7 +11,8 @@
 //! candidate defers to one that stands earlier than itself.
 //!
 //! A vote needs a sync, and a pre-vote does not. So on a slow disk, the pre-votes for the next term would overtake the
-//! votes of this one. A replica that stores a vote therefore neither stands nor grants a pre-vote ([`Voting`]).
+//! votes of this one. A replica that stores a vote therefore neither stands nor grants a pre-vote ([`Voting`]). The
+//! winner needs some more syncs before it sends heartbeats, so that goes on for a multiple of the time of this one.
 
 use std::time::Duration;
 
@@ -24,6 +25,11 @@ use tokio::time::Instant;
 const WAIT_FIRST: Duration = Duration::from_millis(50);
 /// … up to this: several times a round trip around the world.
 const WAIT_MAX: Duration = Duration::from_millis(1600);
+/// The syncs between a vote and the first regular heartbeat: the winner and then its followers store that it has won, and
+/// then its first entry, which may wait for a sync in progress.
+const SYNCS_UNTIL_LED: u32 = 4;
+/// A disk that takes longer for a sync counts as hung.
+const SYNC_MAX: Duration = Duration::from_secs(6);
 
 /// The timing of a candidate's elections: how long it waits for votes, and when it asks again.
 pub(super) struct Campaign {
@@ -37,28 +43,39 @@ pub(super) struct Campaign {
     longest: Duration,
     /// The number of [`Voting`]s.
     voting: usize,
+    /// When the candidate that has got the last vote should lead.
+    led_by: Instant,
 }
 
 /// The replica handles a request for its vote, until this is dropped.
-pub(super) struct Voting<'a>(&'a Mutex<Campaign>);
+pub(super) struct Voting<'a> {
+    campaign: &'a Mutex<Campaign>,
+    begun: Instant,
+}
 
 impl Voting<'_> {
     pub fn begin(campaign: &Mutex<Campaign>) -> Voting<'_> {
         campaign.lock().voting += 1;
-        Voting(campaign)
+        Voting { campaign, begun: Instant::now() }
+    }
+
+    /// The vote was granted, and is stored.
+    pub fn granted(self) {
+        let now = Instant::now();
+        self.campaign.lock().led_by = now + (now - self.begun).min(SYNC_MAX) * SYNCS_UNTIL_LED;
     }
 }
 
 impl Drop for Voting<'_> {
     fn drop(&mut self) {
-        self.0.lock().voting -= 1;
+        self.campaign.lock().voting -= 1;
     }
 }
 
 impl Default for Campaign {
     fn default() -> Campaign {
         let now = Instant::now();
-        Campaign { term: 0, until: now, deferred_until: now, longest: Duration::ZERO, voting: 0 }
+        Campaign { term: 0, until: now, deferred_until: now, longest: Duration::ZERO, voting: 0, led_by: now }
     }
 }
 
@@ -73,9 +90,9 @@ impl Campaign {
         term.is_some_and(|term| term != self.term)
     }
 
-    /// See [`Voting`].
+    /// Whether the replica stores a vote, or gives the candidate that has got it the time to take over.
     pub fn is_voting(&self) -> bool {
-        self.voting > 0
+        self.voting > 0 || Instant::now() < self.led_by
     }
 
     /// A voter is reachable again: do not wait as long as after a refusal.

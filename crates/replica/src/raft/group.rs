@@ -730,7 +730,7 @@ impl Group {
             Request::Append(r, _) => Response::Append(self.instance.append(r).await?),
             Request::Pipelined(r, _) => Response::Append(self.instance.append_in_order(r).await?),
             Request::Vote(mut r, transfer) => {
-                let _voting = Voting::begin(&self.campaign);
+                let voting = Voting::begin(&self.campaign);
                 let raft = raft().await?;
                 // A term has one leader, so only that of the term before can have sent the candidate.
                 let term_before = r.vote.leader_id.term.checked_sub(1);
@@ -743,6 +743,7 @@ impl Group {
                 let declines = (self.is_bound() && leader.is_none()) || !may_vote();
                 let answer = if declines { self.no_vote() } else { self.scoped(raft.vote(r)).await.ok()? };
                 if answer.vote_granted {
+                    voting.granted();
                     self.defer_campaign();
                 }
                 Response::Vote(answer)

@@ -162,8 +162,8 @@ pub(super) enum Response {
     LogLost,
 }
 
-/// How long a piece of a snapshot, or entries, may take. A slower connection counts as broken. (openraft's own limit
-/// for entries is that of a heartbeat, followed by a pause.)
+/// How long a piece of a snapshot, entries or a vote may take. A slower connection counts as broken. openraft's own limits
+/// for entries and votes are shorter than a lease, and so than the sync of a slow disk that the answer waits for.
 const REPLY_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The pauses between attempts to reach a follower that does not answer. A leader may lead thousands of ranges. It is
 /// notified when the node or its replica is reachable again.
@@ -737,14 +737,14 @@ impl RaftNetworkV2<Types> for Peer {
     async fn vote(
         &mut self,
         rpc: VoteRequest<Types>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let transfer = rpc.leadership_transfer_from.is_some();
         // LP2: a candidate counts its own vote.
         if !self.lease.may_vote(rpc.vote.leader_id.term, transfer) {
             return Err(promised().into());
         }
-        match self.call(Request::Vote(rpc, transfer), option.hard_ttl()).await? {
+        match self.call(Request::Vote(rpc, transfer), REPLY_WAIT_MAX).await? {
             Response::Vote(answer) => Ok(answer),
             _ => Err(mismatch(self.node).into()),
         }

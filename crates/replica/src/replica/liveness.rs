@@ -102,7 +102,7 @@ impl Replica {
     /// otherwise wake all leaders. A follower asks its quiescent leader for a heartbeat, because the candidate may know
     /// better that the leader is gone.
     async fn declines_pre_vote(&self, candidate: NodeId) -> bool {
-        if self.is_leading() {
+        if self.is_leading() || self.awaits_first_entry() {
             self.group.announce_leader(candidate).await;
             return true;
         }
@@ -111,6 +111,14 @@ impl Replica {
             self.ask_for_heartbeat(leader);
         }
         declines
+    }
+
+    /// Whether this replica was elected, and leads as soon as the first entry of its term is applied. It sends no regular
+    /// heartbeats until then, and on a slow disk that takes longer than the followers wait.
+    fn awaits_first_entry(&self) -> bool {
+        let transferred = self.transferred_term.load(Ordering::Acquire);
+        let is_following = matches!(*self.status.borrow(), Status::Following(_));
+        is_following && matches!(self.group.leadership(), Leadership::Here(term) if term > transferred)
     }
 
     fn ask_for_heartbeat(&self, leader: NodeId) {

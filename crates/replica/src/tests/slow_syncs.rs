@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::{NodeId, RangeId};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::split::{Cluster, NODES, split};
 use crate::Config;
@@ -61,6 +61,73 @@ async fn the_loss_of_a_leader_needs_one_election() {
         let (_, term) = write(&cluster, R1).await;
         cluster.network.cut(leader);
         assert_eq!(write(&cluster, R1).await.1, term + 1, "{sync:?}");
+        cluster.network.shutdown().await;
+    }
+}
+
+/// Syncs that take longer than a follower waits for its leader.
+const CRAWLING_MS: [u64; 4] = [700, 1000, 2000, 4000];
+
+/// Waits until one of `nodes` leads `range`. Returns it and its term.
+async fn elected(cluster: &Cluster, range: RangeId, nodes: &[NodeId], sync: Duration) -> (NodeId, u64) {
+    let term = |node| Some(cluster.store(node).replica(range)?.incarnation()?.term());
+    let waiting = async {
+        loop {
+            if let Some(leader) = nodes.iter().find_map(|node| Some((*node, term(*node)?))) {
+                return leader;
+            }
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    // An election takes about five syncs, and candidates that compete need some more.
+    let within = Config::default().lease * 2 + sync * 15;
+    timeout(within, waiting).await.unwrap_or_else(|_| panic!("no leader with syncs of {sync:?}"))
+}
+
+fn slow_down(cluster: &Cluster, nodes: &[NodeId], sync: Duration) {
+    nodes.iter().for_each(|node| *cluster.disks[node.0 as usize - 1].sync_time.lock() = sync);
+}
+
+/// One follower lacks an entry, so only the other one can win. Its disk crawls, or that of its voter, or both.
+#[tokio::test(start_paused = true)]
+async fn the_loss_of_a_leader_needs_one_election_if_the_quorum_crawls() {
+    for (sync, slow) in CRAWLING_MS.into_iter().flat_map(|ms| [0..1, 1..2, 0..2].map(|slow| (ms, slow))) {
+        let sync = Duration::from_millis(sync);
+        let (cluster, leader) = start(Duration::ZERO).await;
+        let followers: Vec<NodeId> = NODES.into_iter().filter(|node| *node != leader).collect();
+        cluster.network.block_range(followers[1], R1);
+        let (_, term) = write(&cluster, R1).await;
+        slow_down(&cluster, &followers[slow.clone()], sync);
+        cluster.network.heal();
+        cluster.network.cut(leader);
+        let expected = (followers[0], term + 1);
+        assert_eq!(elected(&cluster, R1, &followers, sync).await, expected, "{sync:?} at {slow:?}");
+        assert_eq!(write(&cluster, R1).await, expected, "{sync:?} at {slow:?}");
+        cluster.network.shutdown().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transfer_ends_with_a_leader_if_all_disks_crawl() {
+    for sync in CRAWLING_MS.map(Duration::from_millis) {
+        let (cluster, leader) = start(Duration::ZERO).await;
+        let target = NODES.into_iter().find(|node| *node != leader).expect("a follower");
+        slow_down(&cluster, &NODES, sync);
+        cluster.store(leader).transfer_leadership(R1, target).await;
+        let elected = elected(&cluster, R1, &NODES, sync).await;
+        assert_eq!(write(&cluster, R1).await, elected, "{sync:?}");
+        cluster.network.shutdown().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_child_of_a_split_gets_a_leader_if_all_disks_crawl() {
+    for sync in CRAWLING_MS.map(Duration::from_millis) {
+        let (cluster, _) = start(Duration::ZERO).await;
+        slow_down(&cluster, &NODES, sync);
+        cluster.send(R1, split("m", RangeId(2))).await;
+        let elected = elected(&cluster, RangeId(2), &NODES, sync).await;
+        assert_eq!(write(&cluster, RangeId(2)).await, elected, "{sync:?}");
         cluster.network.shutdown().await;
     }
 }
