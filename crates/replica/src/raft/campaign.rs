@@ -28,7 +28,7 @@ const WAIT_MAX: Duration = Duration::from_millis(1600);
 /// The syncs between a vote and the first regular heartbeat: the winner and then its followers store that it has won, and
 /// then its first entry, which may wait for a sync in progress.
 const SYNCS_UNTIL_LED: u32 = 4;
-/// A disk that takes longer for a sync counts as hung.
+/// A node whose disk takes longer for a sync withdraws (SN4).
 const SYNC_MAX: Duration = Duration::from_secs(6);
 
 /// The timing of a candidate's elections: how long it waits for votes, and when it asks again.
@@ -45,6 +45,8 @@ pub(super) struct Campaign {
     voting: usize,
     /// When the candidate that has got the last vote should lead.
     led_by: Instant,
+    /// The last term in which this replica was challenged as a winner that did not lead yet, and since when.
+    challenged: Option<(u64, Instant)>,
 }
 
 /// The replica handles a request for its vote, until this is dropped.
@@ -75,7 +77,15 @@ impl Drop for Voting<'_> {
 impl Default for Campaign {
     fn default() -> Campaign {
         let now = Instant::now();
-        Campaign { term: 0, until: now, deferred_until: now, longest: Duration::ZERO, voting: 0, led_by: now }
+        Campaign {
+            term: 0,
+            until: now,
+            deferred_until: now,
+            longest: Duration::ZERO,
+            voting: 0,
+            led_by: now,
+            challenged: None,
+        }
     }
 }
 
@@ -93,6 +103,19 @@ impl Campaign {
     /// Whether the replica stores a vote, or gives the candidate that has got it the time to take over.
     pub fn is_voting(&self) -> bool {
         self.voting > 0 || Instant::now() < self.led_by
+    }
+
+    /// The winner leads. If it fails now, its successor need not wait.
+    pub fn has_leader(&mut self) {
+        self.led_by = Instant::now();
+    }
+
+    /// Whether this replica, which has won `term`, may take more time for its first entry. One that cannot apply it must
+    /// give way at last.
+    pub fn may_take_over(&mut self, term: u64) -> bool {
+        self.challenged.take_if(|(earlier, _)| *earlier != term);
+        let (_, since) = self.challenged.get_or_insert_with(|| (term, Instant::now()));
+        since.elapsed() < SYNC_MAX * SYNCS_UNTIL_LED
     }
 
     /// A voter is reachable again: do not wait as long as after a refusal.
@@ -123,6 +146,34 @@ impl Campaign {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_voter_waits_for_the_winner_until_it_leads() {
+        let campaign = Mutex::new(Campaign::default());
+        let second = Duration::from_secs(1);
+        for leads in [false, true] {
+            let voting = Voting::begin(&campaign);
+            tokio::time::sleep(second).await;
+            voting.granted();
+            tokio::time::sleep(second * (SYNCS_UNTIL_LED - 1)).await;
+            assert!(campaign.lock().is_voting());
+            if leads {
+                campaign.lock().has_leader();
+            } else {
+                tokio::time::sleep(second).await;
+            }
+            assert!(!campaign.lock().is_voting());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_winner_that_never_leads_gives_way() {
+        let mut campaign = Campaign::default();
+        assert!(campaign.may_take_over(3));
+        tokio::time::sleep(SYNC_MAX * SYNCS_UNTIL_LED).await;
+        assert!(!campaign.may_take_over(3));
+        assert!(campaign.may_take_over(4));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn each_attempt_waits_longer_for_votes() {

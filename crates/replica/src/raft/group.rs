@@ -579,6 +579,16 @@ impl Group {
         self.campaign.lock().defer(until);
     }
 
+    /// See [`Campaign::has_leader`].
+    pub(crate) fn has_leader(&self) {
+        self.campaign.lock().has_leader();
+    }
+
+    /// See [`Campaign::may_take_over`].
+    pub(crate) fn may_take_over(&self, term: u64) -> bool {
+        self.campaign.lock().may_take_over(term)
+    }
+
     /// A voter is reachable again.
     pub(crate) fn reset_campaign(&self) {
         self.campaign.lock().reset();

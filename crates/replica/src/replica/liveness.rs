@@ -102,7 +102,7 @@ impl Replica {
     /// otherwise wake all leaders. A follower asks its quiescent leader for a heartbeat, because the candidate may know
     /// better that the leader is gone.
     async fn declines_pre_vote(&self, candidate: NodeId) -> bool {
-        if self.is_leading() || self.awaits_first_entry() {
+        if self.is_leading() || self.is_taking_over() {
             self.group.announce_leader(candidate).await;
             return true;
         }
@@ -115,10 +115,11 @@ impl Replica {
 
     /// Whether this replica was elected, and leads as soon as the first entry of its term is applied. It sends no regular
     /// heartbeats until then, and on a slow disk that takes longer than the followers wait.
-    fn awaits_first_entry(&self) -> bool {
+    fn is_taking_over(&self) -> bool {
         let transferred = self.transferred_term.load(Ordering::Acquire);
         let is_following = matches!(*self.status.borrow(), Status::Following(_));
-        is_following && matches!(self.group.leadership(), Leadership::Here(term) if term > transferred)
+        let Leadership::Here(term) = self.group.leadership() else { return false };
+        is_following && term > transferred && self.group.may_take_over(term)
     }
 
     fn ask_for_heartbeat(&self, leader: NodeId) {

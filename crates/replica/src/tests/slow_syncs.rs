@@ -108,6 +108,27 @@ async fn the_loss_of_a_leader_needs_one_election_if_the_quorum_crawls() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn one_slow_vote_does_not_delay_the_next_election() {
+    let (cluster, old) = start(Duration::ZERO).await;
+    let followers: Vec<NodeId> = NODES.into_iter().filter(|node| *node != old).collect();
+    let (sync, voter) = (Duration::from_secs(4), &followers[1..]);
+    cluster.network.block_range(voter[0], R1);
+    write(&cluster, R1).await;
+    slow_down(&cluster, voter, sync);
+    cluster.network.heal();
+    cluster.network.cut(old);
+    sleep(sync).await;
+    slow_down(&cluster, voter, Duration::ZERO);
+    let (leader, _) = write(&cluster, R1).await;
+    cluster.network.heal();
+    sleep(Config::default().lease * 4).await;
+    write(&cluster, R1).await;
+    cluster.network.cut(leader);
+    elected(&cluster, R1, &[old, voter[0]], Duration::ZERO).await;
+    cluster.network.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_transfer_ends_with_a_leader_if_all_disks_crawl() {
     for sync in CRAWLING_MS.map(Duration::from_millis) {
         let (cluster, leader) = start(Duration::ZERO).await;
