@@ -27,6 +27,9 @@ use crate::time;
 /// A round of all probes at one node may take so much longer than its probes of rows. Four times `--max-offset` is added
 /// to each bound, because new leaders, read leases and restarts wait for it.
 const REST_OF_ROUND: Duration = Duration::from_secs(10);
+/// With a slow quorum, LOCK TABLE is a slow commit too: three nodes queue for the table, each commit has up to three log
+/// entries, and each entry waits for up to two syncs of 1.5 s.
+const SLOW_TABLE_LOCKS: Duration = Duration::from_secs(3 * 3 * 3);
 /// Between far nodes a round may take so many round trips more. The probes of all nodes queue for the same locks.
 const ROUND_TRIPS: u32 = 150;
 /// So long after the start of the fault, all broken connections have timed out.
@@ -49,6 +52,7 @@ pub fn check(
     let mut fault = (outage.draw)(dice);
     let (victim, fate) = (fault.victim(), outage.fate);
     let extra = dice.max_offset * 4 + fault.round_trip() * ROUND_TRIPS;
+    let table_locks = if outage.has_slow_quorum { SLOW_TABLE_LOCKS } else { Duration::ZERO };
     let prober = |node| Prober {
         node,
         network: cluster.network.clone(),
@@ -56,8 +60,7 @@ pub fn check(
         rng: dice.rng.child(),
         expires_jobs: outage.expires_jobs,
         rows_within: outage.serves_within + extra,
-        bound: outage.serves_within + REST_OF_ROUND + extra,
-        ready_within: outage.ready_within.max(outage.serves_within + REST_OF_ROUND) + extra,
+        bound: outage.serves_within + REST_OF_ROUND + table_locks + extra,
     };
     let all: Vec<Prober> = (0..dice.count).map(prober).collect();
     let at_victim = all[victim].clone();

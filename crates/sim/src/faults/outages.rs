@@ -28,8 +28,6 @@ pub struct Outage {
     pub fate: Fate,
     /// The time within which each healthy node serves logins, reads and writes, also of rows that the victim had locked.
     pub serves_within: Duration,
-    /// The same for their readiness, if that may take longer than a whole round.
-    pub ready_within: Duration,
     /// Some ranges need seconds for each round of their log.
     pub has_slow_quorum: bool,
     /// The clocks pass the time for which the record of a job is kept after its end.
@@ -111,10 +109,9 @@ const OUTAGES: &[Outage] = &[
     // The first round begins up to 6 s before the cut, while one of the nodes that must serve is still down.
     // After the cut, some ranges have no quorum without the slow disk. Four nodes queue for the same rows, each commit
     // has up to three log entries, and each entry waits for up to two syncs of 1.5 s.
-    // A healthy node starts after 6 s, and looks for the victim for 5 s. R2 then lets it wait 30 s for the victim's ranges.
+    // Readiness fits into a round: a node starts after 6 s, looks for the victim for 5 s, and waits 30 s for its ranges (R2).
     outage("understudy", |dice| again::draw(understudy::draw, Then::Stay, dice), Wavers)
         .within(6 + 4 * 3 * 3)
-        .ready(6 + 5 + 30 + 2)
         .slow_quorum(),
     outage("lone-learner", lone_learner::draw, Wavers),
     outage("region-cut", lost_region::draw_cut, Returns),
@@ -127,7 +124,6 @@ const fn outage(name: &'static str, draw: Draw, fate: Fate) -> Outage {
         draw,
         fate,
         serves_within: Duration::from_secs(10),
-        ready_within: Duration::ZERO,
         has_slow_quorum: false,
         expires_jobs: false,
         stands_for: &[],
@@ -182,10 +178,6 @@ impl Outage {
         let line =
             |outage: &Outage| format!("{} {:?} {}", outage.name, outage.fate, outage.serves_within.as_secs());
         Ok(OUTAGES.iter().map(line).collect())
-    }
-
-    const fn ready(self, seconds: u64) -> Outage {
-        Outage { ready_within: Duration::from_secs(seconds), ..self }
     }
 
     const fn slow_quorum(self) -> Outage {

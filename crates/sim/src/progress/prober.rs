@@ -31,8 +31,6 @@ pub struct Prober {
     pub rows_within: Duration,
     /// The longest time for a round, and for each other wait.
     pub bound: Duration,
-    /// The same for the readiness of the node.
-    pub ready_within: Duration,
 }
 
 impl Prober {
@@ -151,7 +149,7 @@ impl Prober {
         for &sql in probes::TABLE_LOCKS {
             self.probe(sql, begun, self.bound).await?;
         }
-        self.await_readiness(true, begun, self.ready_within).await?;
+        self.await_readiness(true, begun, self.bound).await?;
         Ok(took)
     }
 
