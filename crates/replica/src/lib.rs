@@ -62,7 +62,7 @@ pub use planted::Bugs;
 #[cfg(any(test, debug_assertions))]
 pub use planted::{Bug, plant};
 pub use raft::snapshot_progress::SnapshotProgress;
-pub use raft::{Message, MessageKind, Reply, SNAPSHOT_RATE, Transport, TransportError};
+pub use raft::{Message, MessageKind, Reply, SNAPSHOT_RATE, SYNC_MAX, Transport, TransportError};
 #[cfg(debug_assertions)]
 pub use raft_faults::misbehave;
 #[cfg(debug_assertions)]

@@ -40,6 +40,7 @@ mod state_machine;
 mod types;
 mod watch;
 
+pub use campaign::SYNC_MAX;
 pub(crate) use entry_trace::EntryTrace;
 pub(crate) use follower_nodes::FollowerNodes;
 pub(crate) use group::{Group, GroupConfig, GroupError, Leadership, Outcome};

@@ -28,8 +28,8 @@ const WAIT_MAX: Duration = Duration::from_millis(1600);
 /// The syncs between a vote and the first regular heartbeat: the winner and then its followers store that it has won, and
 /// then its first entry, which may wait for a sync in progress.
 const SYNCS_UNTIL_LED: u32 = 4;
-/// A node whose disk takes longer for a sync withdraws (SN4).
-const SYNC_MAX: Duration = Duration::from_secs(6);
+/// A disk that completes a sync in this time is only slow. If it takes longer, its node withdraws (SN4).
+pub const SYNC_MAX: Duration = Duration::from_secs(6);
 
 /// The timing of a candidate's elections: how long it waits for votes, and when it asks again.
 pub(super) struct Campaign {
@@ -44,7 +44,7 @@ pub(super) struct Campaign {
     /// The number of [`Voting`]s.
     voting: usize,
     /// When the candidate that has got the last vote should lead.
-    led_by: Instant,
+    led_by: Option<Instant>,
     /// The last term in which this replica was challenged as a winner that did not lead yet, and since when.
     challenged: Option<(u64, Instant)>,
 }
@@ -64,7 +64,7 @@ impl Voting<'_> {
     /// The vote was granted, and is stored.
     pub fn granted(self) {
         let now = Instant::now();
-        self.campaign.lock().led_by = now + (now - self.begun).min(SYNC_MAX) * SYNCS_UNTIL_LED;
+        self.campaign.lock().led_by = Some(now + (now - self.begun).min(SYNC_MAX) * SYNCS_UNTIL_LED);
     }
 }
 
@@ -83,7 +83,7 @@ impl Default for Campaign {
             deferred_until: now,
             longest: Duration::ZERO,
             voting: 0,
-            led_by: now,
+            led_by: None,
             challenged: None,
         }
     }
@@ -102,12 +102,12 @@ impl Campaign {
 
     /// Whether the replica stores a vote, or gives the candidate that has got it the time to take over.
     pub fn is_voting(&self) -> bool {
-        self.voting > 0 || Instant::now() < self.led_by
+        self.voting > 0 || self.led_by.is_some_and(|led_by| Instant::now() < led_by)
     }
 
     /// The winner leads. If it fails now, its successor need not wait.
-    pub fn has_leader(&mut self) {
-        self.led_by = Instant::now();
+    pub fn stop_awaiting_winner(&mut self) {
+        self.led_by = None;
     }
 
     /// Whether this replica, which has won `term`, may take more time for its first entry. One that cannot apply it must
@@ -158,7 +158,7 @@ mod tests {
             tokio::time::sleep(second * (SYNCS_UNTIL_LED - 1)).await;
             assert!(campaign.lock().is_voting());
             if leads {
-                campaign.lock().has_leader();
+                campaign.lock().stop_awaiting_winner();
             } else {
                 tokio::time::sleep(second).await;
             }

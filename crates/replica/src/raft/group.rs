@@ -579,9 +579,9 @@ impl Group {
         self.campaign.lock().defer(until);
     }
 
-    /// See [`Campaign::has_leader`].
-    pub(crate) fn has_leader(&self) {
-        self.campaign.lock().has_leader();
+    /// See [`Campaign::stop_awaiting_winner`].
+    pub(crate) fn stop_awaiting_winner(&self) {
+        self.campaign.lock().stop_awaiting_winner();
     }
 
     /// See [`Campaign::may_take_over`].

@@ -36,7 +36,7 @@ impl Replica {
         if !(promises || self.shared.bugs.has(Bug::PromiseInOldTerm)) {
             return Verdict::Refused;
         }
-        self.group.has_leader();
+        self.group.stop_awaiting_winner();
         let is_quiescent = self.election_timer.heard_node(leader);
         if self.applied_index().unwrap_or(0) < applied
             || (is_quiescent && self.election_timer.expects_heartbeat())

@@ -18,7 +18,7 @@ async fn start(sync: Duration) -> (Cluster, NodeId) {
     let cluster = Cluster::start(Bugs::default()).await;
     cluster.send(R1, commit(&["a"])).await;
     sleep(Config::default().lease * 2).await;
-    cluster.disks.iter().for_each(|disks| *disks.sync_time.lock() = sync);
+    slow_down(&cluster, &NODES, sync);
     let (leader, _) = cluster.send(R1, commit(&["b"])).await;
     (cluster, leader)
 }
@@ -88,15 +88,21 @@ fn slow_down(cluster: &Cluster, nodes: &[NodeId], sync: Duration) {
     nodes.iter().for_each(|node| *cluster.disks[node.0 as usize - 1].sync_time.lock() = sync);
 }
 
-/// One follower lacks an entry, so only the other one can win. Its disk crawls, or that of its voter, or both.
+/// A cluster, its leader with its term, and its followers. The second one lacks an entry, so only the first one can win.
+async fn with_lagging_follower() -> (Cluster, (NodeId, u64), Vec<NodeId>) {
+    let (cluster, leader) = start(Duration::ZERO).await;
+    let followers: Vec<NodeId> = NODES.into_iter().filter(|node| *node != leader).collect();
+    cluster.network.block_range(followers[1], R1);
+    let led = write(&cluster, R1).await;
+    (cluster, led, followers)
+}
+
+/// The disk of the only follower that can win crawls, or that of its voter, or both.
 #[tokio::test(start_paused = true)]
 async fn the_loss_of_a_leader_needs_one_election_if_the_quorum_crawls() {
     for (sync, slow) in CRAWLING_MS.into_iter().flat_map(|ms| [0..1, 1..2, 0..2].map(|slow| (ms, slow))) {
         let sync = Duration::from_millis(sync);
-        let (cluster, leader) = start(Duration::ZERO).await;
-        let followers: Vec<NodeId> = NODES.into_iter().filter(|node| *node != leader).collect();
-        cluster.network.block_range(followers[1], R1);
-        let (_, term) = write(&cluster, R1).await;
+        let (cluster, (leader, term), followers) = with_lagging_follower().await;
         slow_down(&cluster, &followers[slow.clone()], sync);
         cluster.network.heal();
         cluster.network.cut(leader);
@@ -109,11 +115,8 @@ async fn the_loss_of_a_leader_needs_one_election_if_the_quorum_crawls() {
 
 #[tokio::test(start_paused = true)]
 async fn one_slow_vote_does_not_delay_the_next_election() {
-    let (cluster, old) = start(Duration::ZERO).await;
-    let followers: Vec<NodeId> = NODES.into_iter().filter(|node| *node != old).collect();
+    let (cluster, (old, _), followers) = with_lagging_follower().await;
     let (sync, voter) = (Duration::from_secs(4), &followers[1..]);
-    cluster.network.block_range(voter[0], R1);
-    write(&cluster, R1).await;
     slow_down(&cluster, voter, sync);
     cluster.network.heal();
     cluster.network.cut(old);

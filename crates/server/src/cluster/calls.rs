@@ -99,19 +99,19 @@ calls! {
         => node.store().without_vote_of(other, &ranges).await;
     /// The ranges that the node leads. The caller is the planner, and tells what it knows.
     Placement placement(summary: Summary) -> NodeReport, (V5, Purpose::Placement)
-        => survey::answer(&node.mover, summary, || survey::whole_report(&node.mover))?;
+        => survey::answer(&node.ranges, summary, || survey::whole_report(&node.ranges))?;
     /// Moves a replica or the leadership of a range that the node leads, or merges it. The answer comes when this is
     /// complete, or says why it has failed.
     Move carry_out(step: Move) -> Result<(), String>, (V5, Purpose::Placement) => node.mover.execute(&step).await;
     /// The load of the ranges that the node leads.
     Loads loads -> Vec<(RangeId, RangeLoad)>, (V5, Purpose::Status) => node.store().loads();
     /// The last changes of ranges that the node decided on.
-    RangeLog range_log -> Vec<RangeEvent>, (V5, Purpose::Status) => node.mover.overview.log().events();
+    RangeLog range_log -> Vec<RangeEvent>, (V5, Purpose::Status) => node.ranges.overview.log().events();
     /// Whether the node can apply this merge. The flag asks whether the right range is frozen there too.
     ReadyToMerge ready_to_merge(merge: Box<Merge>, frozen: bool) -> bool, (V5, Purpose::Placement)
         => node.store().is_ready_to_merge(&merge, frozen).await;
     /// Where the node is.
-    Locality locality -> Locality, (V5, Purpose::Placement) => node.mover.overview.locality().clone();
+    Locality locality -> Locality, (V5, Purpose::Placement) => node.ranges.overview.locality().clone();
     /// Checks and repairs replicas.
     Repair repair(call: RepairCall) -> Encoded, (call.about(), Purpose::Repair) => call.answer(&node.repair).await?;
     /// The sessions, statistics and jobs of the node.
@@ -177,7 +177,7 @@ calls! {
         => Box::pin(node.batches.answer(from, batches, begun, is_traced)).await;
     /// Which ranges the transactions of the node use together. The caller is the planner.
     Ties ties -> Ties, (V6, Purpose::Placement)
-        => Box::pin(node.mover.overview.ties().report(&node.sql()?.coordinator)).await;
+        => Box::pin(node.ranges.overview.ties().report(&node.sql()?.coordinator)).await;
     /// See [`proto::ForwardedCommit`]. The commands follow only if all validations succeed.
     ForwardedCommit forwarded_commit { validations: Vec<RangeRequest>, commands: Vec<RangeRequest>, is_traced: bool }
         -> Traced<ForwardOutcome>, (V6, Purpose::Range)
@@ -203,13 +203,13 @@ calls! {
     PlacementChanges placement_changes(summary: Summary, since: Option<Cursor>) -> survey::Report, (V7, Purpose::Placement)
         => {
             let commits = node.sql().map_or(0, |sql| sql.coordinator.commits());
-            survey::answer(&node.mover, summary, || survey::report(&node.mover, since, commits))?
+            survey::answer(&node.ranges, summary, || survey::report(&node.ranges, since, commits))?
         };
     /// Recent requests to a range that the node leads. None if it is not to be split for its CPU time.
     KeySamples key_samples(range: RangeId) -> Vec<KeySample>, (V7, Purpose::Placement)
-        => survey::key_samples(&node.mover, range);
+        => survey::key_samples(&node.ranges, range);
     /// What these ranges cost. The called node is the planner.
-    RangeCosts range_costs(ranges: Vec<RangeId>) -> RangeCosts, (V7, Purpose::Status) => node.mover.overview.costs(&ranges);
+    RangeCosts range_costs(ranges: Vec<RangeId>) -> RangeCosts, (V7, Purpose::Status) => node.ranges.overview.costs(&ranges);
     /// The terms of the node's replicas and the reports of its idle ranges, as far as they have changed.
     RollCall roll_call(call: proto::RollCall) -> Option<RosterPage>, (V7, Purpose::RollCall)
         => txn::Peers::roll_call(&*node.txns, node.store().node(), call).await;
@@ -221,7 +221,7 @@ calls! {
         => node.store().closed_over(&spans).ok().flatten();
     /// Whether the node has read the zones anew.
     RefreshZones refresh_zones -> bool, (V7, Purpose::Placement)
-        => node.mover.overview.refresh_zones(node.peers().network()).await.is_ok();
+        => node.ranges.overview.refresh_zones(node.peers().network()).await.is_ok();
     /// Brings a range that the node leads a step closer to its zone.
     Settle settle(range: RangeId) -> Result<settle::Step, String>, (V7, Purpose::Placement) => node.mover.settle(range).await;
     /// The round trips from the node to the other regions.
@@ -230,7 +230,7 @@ calls! {
     ReadyToJoin ready_to_join(merge: Box<Merge>, frozen: bool) -> bool, (V8, Purpose::Placement)
         => node.store().is_ready_to_merge(&Merge { is_join: true, ..*merge }, frozen).await;
     /// Keys that transactions of the node have used together. The caller is the planner.
-    Footprints footprints -> Vec<Vec<Key>>, (V8, Purpose::Placement) => node.mover.overview.ties().footprints();
+    Footprints footprints -> Vec<Vec<Key>>, (V8, Purpose::Placement) => node.ranges.overview.ties().footprints();
     /// An encoded request of a session with a limit of CPU time. The answer says how long the session must pause.
     Limited limited(terms: admission::Terms, message: Bytes) -> (Bytes, Duration), (V8, Purpose::Range)
         => super::limited_calls::answer(node, from, terms, message).await?;

@@ -43,21 +43,14 @@ impl Leaders {
         Leaders { led, leaderless: replicas }
     }
 
-    /// Those of `leaderless` whose own leader has answered, but not for all keys of the replica, as after a split.
-    pub(crate) fn outdated(&self) -> BTreeSet<RangeId> {
-        let answered = self.answered();
-        self.leaderless.iter().map(|range| range.id).filter(|id| answered.contains(id)).collect()
-    }
-
-    /// All keys of those of `leaderless` whose own leader has not answered.
-    pub(crate) fn unled_keys(&self) -> SpanSet {
-        let answered = self.answered();
-        let unled = self.leaderless.iter().filter(|range| !answered.contains(&range.id));
-        unled.flat_map(RangeDescriptor::spans).cloned().collect()
-    }
-
-    fn answered(&self) -> BTreeSet<RangeId> {
-        self.led.iter().map(|range| range.descriptor.id).collect()
+    /// Sorts `leaderless`: the replicas whose own leader has answered, but not for all of their keys, as after a split;
+    /// and all keys of the others.
+    pub(crate) fn outdated_and_unled(&self) -> (BTreeSet<RangeId>, SpanSet) {
+        let answered: BTreeSet<RangeId> = self.led.iter().map(|range| range.descriptor.id).collect();
+        let (outdated, unled): (Vec<_>, Vec<_>) =
+            self.leaderless.iter().partition(|range| answered.contains(&range.id));
+        let unled_keys = unled.into_iter().flat_map(RangeDescriptor::spans).cloned().collect();
+        (outdated.into_iter().map(|range| range.id).collect(), unled_keys)
     }
 }
 
@@ -114,7 +107,7 @@ mod tests {
                 behind: BTreeSet::new(),
             });
             let leaders = Leaders::new(led.collect(), here.iter().copied().cloned().collect());
-            (leaders.outdated(), leaders.unled_keys())
+            leaders.outdated_and_unled()
         };
         // The new range has no leader yet. Nothing names it before the split is applied here, so it needs another round.
         assert_eq!(round(&[&left], &[&whole]), (BTreeSet::from([left.id]), SpanSet::default()));

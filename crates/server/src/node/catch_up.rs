@@ -63,7 +63,7 @@ impl CatchUp {
         let (start, mut leaderless_since) = (Instant::now(), None);
         loop {
             let leaders = Leaders::ask(&self.store, &self.peers, Duration::ZERO).await;
-            let (outdated, unled) = (leaders.outdated(), leaders.unled_keys());
+            let (outdated, unled) = leaders.outdated_and_unled();
             let Leaders { mut led, mut leaderless } = leaders;
             // R2: a replica without a leader may have missed a split. This node cannot create the new range before it has
             // applied that, so the new range is waited for as long as the old one.

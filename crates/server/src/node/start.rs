@@ -877,7 +877,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         );
         self.spawn("splitter", splitting);
         let balancer = Balancer {
-            here: Mover::new(&status),
+            here: status.clone(),
             coordinator: coordinator.clone(),
             ranges,
             limits: self.config.range_limits,

@@ -30,6 +30,7 @@ use super::ties::Ties;
 use super::trials::Trials;
 use super::{Limits, groups, splitter};
 use crate::cluster::calls::Call;
+use crate::cluster::range_status::RangeStatuses;
 use crate::ranges::{FIRST_RANGE, Ranges};
 
 /// The interval between two plans.
@@ -52,7 +53,7 @@ const GONE_AFTER: Duration = Duration::from_secs(5);
 /// The task that keeps the cluster even. It acts only on the leaseholder of the first range.
 pub struct Balancer {
     /// This node's replicas and overview, and the other nodes.
-    pub here: Mover,
+    pub here: RangeStatuses,
     /// Reads and writes the record of nodes that leave.
     pub coordinator: Arc<Coordinator>,
     /// Splits ranges.
@@ -174,7 +175,7 @@ impl Balancer {
     }
 
     async fn pass(&self, memory: &mut Memory) -> Result<(), String> {
-        let Mover { peers, overview, .. } = &self.here;
+        let RangeStatuses { peers, overview, .. } = &self.here;
         let zones = overview.zones().ok_or("the zones are not known yet")?;
         let known = overview.summary();
         overview.apply(peers.network(), &known);
@@ -275,7 +276,7 @@ impl Balancer {
         if divisions.is_empty() || memory.dividing.as_ref().is_some_and(|task| !task.is_finished()) {
             return;
         }
-        let (Mover { store, overview, .. }, ranges) = (self.here.clone(), self.ranges.clone());
+        let (RangeStatuses { store, overview, .. }, ranges) = (self.here.clone(), self.ranges.clone());
         let task = tokio::spawn(async move {
             for Division { range, cut, reason } in divisions {
                 if let Err(error) =
@@ -335,7 +336,7 @@ impl Balancer {
 
     /// Those of the nodes that answer.
     async fn footprints(&self) -> Vec<Vec<Key>> {
-        let Mover { peers, overview, .. } = &self.here;
+        let RangeStatuses { peers, overview, .. } = &self.here;
         let call = &Call::footprints();
         let asking = peers.live().into_iter().map(|node| async move {
             tokio::time::timeout(ANSWERED_WITHIN, peers.call_around(node, call)).await.ok()?.ok()
@@ -366,7 +367,7 @@ impl Balancer {
 
     /// The ties of all live nodes; `None` if one does not answer.
     async fn ties(&self, view: &View) -> Option<Ties> {
-        let Mover { store, peers, overview } = &self.here;
+        let RangeStatuses { store, peers, overview } = &self.here;
         let mut others: Vec<NodeId> = view.nodes.keys().copied().collect();
         others.retain(|node| *node != store.node() && view.nodes[node].live);
         let call = &Call::ties();
@@ -434,7 +435,7 @@ impl Balancer {
         let task = tokio::spawn(async move {
             let moving = async {
                 if leader == here.store.node() {
-                    return here.execute(&step).await;
+                    return Mover::new(&here).execute(&step).await;
                 }
                 let answer = here.peers.call(leader, &Call::carry_out(step.clone())).await;
                 answer.unwrap_or_else(|error| Err(error.to_string()))

@@ -13,7 +13,6 @@ use tokio::time::Instant;
 
 use super::departures::Departures;
 use super::groups::Groups;
-use super::mover::Mover;
 use super::overview::{LedRange, NodeReport, Summary};
 use super::plan::{NodeView, RangeView, View};
 use super::reporter::{Changes, Cursor, LedRanges};
@@ -21,6 +20,7 @@ use super::usage::Usage;
 use super::{Limits, Locality, cost, fit};
 use crate::cluster::ask::NoAnswer;
 use crate::cluster::calls::Call;
+use crate::cluster::range_status::RangeStatuses;
 
 /// A full node answers late, and needs the planner most.
 pub(super) const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
@@ -73,7 +73,7 @@ pub struct History {
 
 /// Learns the planner's summary, and makes a report for it.
 pub(crate) fn answer<T>(
-    here: &Mover,
+    here: &RangeStatuses,
     summary: Summary,
     report: impl FnOnce() -> Result<T, KvError>,
 ) -> Result<T, NoAnswer> {
@@ -91,7 +91,7 @@ pub(crate) fn answer<T>(
 ///
 /// # Errors
 /// If an engine cannot be read.
-pub fn report(here: &Mover, since: Option<Cursor>, commits: u64) -> Result<Report, KvError> {
+pub fn report(here: &RangeStatuses, since: Option<Cursor>, commits: u64) -> Result<Report, KvError> {
     let reporter = here.overview.reporter();
     let changes = reporter.changes(&here.store, here.peers.me().process, since)?;
     let usage = reporter.measure(commits);
@@ -102,14 +102,14 @@ pub fn report(here: &Mover, since: Option<Cursor>, commits: u64) -> Result<Repor
 ///
 /// # Errors
 /// If an engine cannot be read.
-pub fn whole_report(here: &Mover) -> Result<NodeReport, KvError> {
+pub fn whole_report(here: &RangeStatuses) -> Result<NodeReport, KvError> {
     let all = here.overview.reporter().changes(&here.store, here.peers.me().process, None)?;
     let led = all.changed.into_iter().map(|(range, _)| range).collect();
     Ok(NodeReport { locality: here.overview.locality().clone(), led, lost: lost(here) })
 }
 
 /// Recent requests to a range that is led here, if the planner may split it.
-pub fn key_samples(here: &Mover, range: RangeId) -> Vec<KeySample> {
+pub fn key_samples(here: &RangeStatuses, range: RangeId) -> Vec<KeySample> {
     match here.store.led_range(range) {
         Ok(Some(led)) if here.overview.reporter().limits().splits_by_cpu() => {
             here.store.key_samples(range, &led.hull())
@@ -118,14 +118,14 @@ pub fn key_samples(here: &Mover, range: RangeId) -> Vec<KeySample> {
     }
 }
 
-fn lost(here: &Mover) -> Vec<NodeId> {
+fn lost(here: &RangeStatuses) -> Vec<NodeId> {
     let (network, dead_after) = (here.peers.network(), here.overview.dead_after());
     let is_lost = |node: &NodeId| network.silent_for(*node).is_some_and(|silent| silent > dead_after);
     network.nodes().into_iter().map(|entry| entry.node).filter(is_lost).collect()
 }
 
 impl Surveyed {
-    async fn ask(&mut self, here: &Mover, node: NodeId, known: &Summary) {
+    async fn ask(&mut self, here: &RangeStatuses, node: NodeId, known: &Summary) {
         let peers = &here.peers;
         if peers.network().version().is_active(Version::RELEASE_0_4) {
             let call = Call::placement_changes(known.clone(), self.cursor);
@@ -154,7 +154,12 @@ impl Survey {
     ///
     /// # Errors
     /// If an engine of this node cannot be read.
-    pub async fn update(&mut self, here: &Mover, known: &Summary, commits: u64) -> Result<(), KvError> {
+    pub async fn update(
+        &mut self,
+        here: &RangeStatuses,
+        known: &Summary,
+        commits: u64,
+    ) -> Result<(), KvError> {
         self.is_measured = here.overview.reporter().limits().measures_cpu(here.peers.network().version());
         let mut before = std::mem::take(&mut self.nodes);
         let mut asking = Vec::new();

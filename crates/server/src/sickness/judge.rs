@@ -9,7 +9,7 @@ use crate::planted::{self, Bug};
 /// A write that takes this long is told to the other nodes, so that they look at their own disks.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
 /// SN4: a disk that completes a write in this time is only slow. The bound of the clock lasts a little longer.
-const HUNG_AFTER: Duration = Duration::from_secs(6);
+const HUNG_AFTER: Duration = replica::SYNC_MAX;
 /// The clock has stopped at its bound by now, so the node serves nothing, whatever the others can do.
 const USELESS_AFTER: Duration = Duration::from_secs(10);
 /// The temporary files of a statement can fill a disk for a moment.
