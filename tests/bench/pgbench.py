@@ -18,10 +18,10 @@ class Result:
     retried: int = 0
 
 
-def run(conninfo: str, script: str, clients: int, limit: str, processes: int = 1, warms_up: bool = False) -> Result:
+def run(conninfo: str, script: str, clients: int, limit: str, processes: int = 1, warms_up: bool = False, protocol: str = "prepared") -> Result:
     """`limit` is `--time=…` or `--transactions=…`. So many `processes` run at once. If it `warms_up`, the rate omits the first second."""
     threads = min(clients, max(1, len(os.sched_getaffinity(0)) // 2 // processes))
-    command = ["pgbench", "--no-vacuum", "--protocol=prepared", "--max-tries=10", f"--client={clients}", f"--jobs={threads}", limit]
+    command = ["pgbench", "--no-vacuum", f"--protocol={protocol}", "--max-tries=10", f"--client={clients}", f"--jobs={threads}", limit]
     done = subprocess.run([*command, *(["--progress=1"] if warms_up else []), "--file=-", conninfo], input=script, capture_output=True, text=True)
     if done.returncode:
         raise Failed(f"pgbench: {done.stderr[-1000:]}")

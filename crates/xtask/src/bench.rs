@@ -25,7 +25,8 @@ pub fn capacity(args: &[String]) -> Result<()> {
     run_program("capacity", setup::test_tools, args)
 }
 
-fn run_program(module: &str, install_tools: fn() -> Result<()>, args: &[String]) -> Result<()> {
+/// Runs a program of `tests` on the binary that the arguments choose.
+pub fn run_program(module: &str, install_tools: fn() -> Result<()>, args: &[String]) -> Result<()> {
     let (binary, rest) = Binary::parse(args)?;
     install_tools()?;
     let mut command = Command::new(test::python()?);

@@ -1,18 +1,19 @@
 //! Builds the programs that the other commands run.
 
 use std::path::PathBuf;
+use std::process::Command;
 
 use anyhow::{Context, Result};
 
 use crate::shell::{cargo, output, root, run};
-use crate::{rocksdb, setup};
+use crate::{profile, rocksdb, setup};
 
 /// The binary that a command runs.
 #[derive(Debug, PartialEq)]
 pub enum Binary {
     /// Optimised, and quick to compile.
     Demo,
-    /// Optimised as a whole program, which takes ten minutes more.
+    /// Optimised as a whole program and by the stored [`profile`], which takes much longer.
     Release,
     /// One that exists already.
     Given(PathBuf),
@@ -39,16 +40,27 @@ impl Binary {
 
     /// Builds it; its absolute path.
     pub fn build(self) -> Result<PathBuf> {
-        let profile = match self {
+        let name = match self {
             Binary::Demo => "demo",
             Binary::Release => "release",
             Binary::Given(path) => return Ok(std::path::absolute(path)?),
         };
-        setup::build_tools()?;
-        rocksdb::provide(rocksdb::Variant::Optimised)?;
-        run(rocksdb::cargo_with_rocksdb()?.args(["build", "--profile", profile, "--package", "holdfast"]))?;
-        Ok(target_dir()?.join(profile).join("holdfast"))
+        let mut cargo = optimised_build(name)?;
+        if self == Binary::Release {
+            profile::guide(&mut cargo)?;
+        }
+        run(&mut cargo)?;
+        Ok(target_dir()?.join(name).join("holdfast"))
     }
+}
+
+/// The command that builds `holdfast` with this profile of cargo and the optimised RocksDB.
+pub fn optimised_build(name: &str) -> Result<Command> {
+    setup::build_tools()?;
+    rocksdb::provide(rocksdb::Variant::Optimised)?;
+    let mut cargo = rocksdb::cargo_with_rocksdb()?;
+    cargo.args(["build", "--profile", name, "--package", "holdfast"]);
+    Ok(cargo)
 }
 
 /// Builds the program of a crate as the tests do, so that nothing is compiled twice; its path.

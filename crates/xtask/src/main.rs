@@ -13,6 +13,7 @@ mod golden;
 mod lint;
 mod long_functions;
 mod package;
+mod profile;
 mod rocksdb;
 mod setup;
 mod shell;
@@ -66,6 +67,8 @@ cargo xtask COMMAND
   upgrade-test OLD [--release | --binary PATH]
                 upgrade three real nodes under load, one by one, from the binary OLD to this version
   build         build the release binary, which takes longer and runs faster
+  train [--binary PATH] [--seconds N]
+                record where the binary spends its time, as the profile that guides `build`
   package [--binary PATH]
                 pack the release binary as a .tar.gz and a .deb, and print their paths
   setup         install what the other commands need, and compile RocksDB for plain cargo and editors;
@@ -95,6 +98,7 @@ fn main() -> ExitCode {
         "upgrade-test" => upgrade::run(&rest),
         "package" => package::run(&rest),
         "build" => binary::Binary::Release.build().map(|path| println!("{}", path.display())),
+        "train" => profile::train(&rest),
         "setup" => setup::all(),
         "" | "help" | "--help" | "-h" => {
             print!("{HELP}");
