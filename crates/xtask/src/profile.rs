@@ -18,6 +18,8 @@ const STORED: &str = "deploy/profile/holdfast.profdata.xz";
 /// Has the [`inputs`] of the last training.
 const TRAINED_WITH: &str = "deploy/profile/trained-with.txt";
 const PROFDATA: &str = "llvm-profdata";
+/// For a program of this size, LLVM's default optimises all but the hot code for size: also what the training has not run.
+const ONLY_COLD_CODE_FOR_SIZE: &str = "-Cllvm-args=-pgso-cold-code-only";
 
 /// Makes this command of cargo compile by the stored profile.
 pub fn guide(cargo: &mut Command) -> Result<()> {
@@ -27,6 +29,7 @@ pub fn guide(cargo: &mut Command) -> Result<()> {
              `cargo xtask train` renews the profile"
         );
     }
+    install_xz()?;
     let unpacked = target_dir()?.join("profile/holdfast.profdata");
     unpack(&root().join(STORED), &unpacked)?;
     let own = (std::env::var("CARGO_ENCODED_RUSTFLAGS").ok(), std::env::var("RUSTFLAGS").ok());
@@ -80,20 +83,19 @@ fn inputs() -> Result<String> {
     Ok(compiler + &files)
 }
 
-/// The flags of the user, from the variable that cargo would prefer, and the one for the profile.
+/// The flags of the user, from the variable that cargo would prefer, and those for the profile.
 fn flags(encoded: Option<&str>, plain: Option<&str>, profile: &Path) -> String {
     let mut flags: Vec<&str> = match encoded {
         Some(encoded) => encoded.split_terminator('\x1f').collect(),
         None => plain.unwrap_or_default().split_whitespace().collect(),
     };
     let guided = format!("-Cprofile-use={}", profile.display());
-    flags.push(&guided);
+    flags.extend([&guided, ONLY_COLD_CODE_FOR_SIZE]);
     flags.join("\x1f")
 }
 
 /// Leaves a file alone that has this content already: with a new time, cargo would compile everything again.
 fn unpack(packed: &Path, to: &Path) -> Result<()> {
-    install_xz()?;
     let xz = Command::new("xz").args(["--decompress", "--stdout"]).arg(packed).output()?;
     ensure!(xz.status.success(), "{}", String::from_utf8_lossy(&xz.stderr).trim());
     if fs::read(to).ok().as_ref() != Some(&xz.stdout) {
@@ -135,10 +137,11 @@ mod tests {
     #[test]
     fn the_flags_of_the_user_stay() {
         let profile = Path::new("/a b/p");
-        assert_eq!(flags(None, None, profile), "-Cprofile-use=/a b/p");
-        assert_eq!(flags(None, Some(" -C  x"), profile), "-C\x1fx\x1f-Cprofile-use=/a b/p");
-        assert_eq!(flags(Some("-L/c d"), Some("-Cx"), profile), "-L/c d\x1f-Cprofile-use=/a b/p");
-        assert_eq!(flags(Some(""), Some("-Cx"), profile), "-Cprofile-use=/a b/p");
+        let ours = "-Cprofile-use=/a b/p\x1f-Cllvm-args=-pgso-cold-code-only";
+        assert_eq!(flags(None, None, profile), ours);
+        assert_eq!(flags(None, Some(" -C  x"), profile), format!("-C\x1fx\x1f{ours}"));
+        assert_eq!(flags(Some("-L/c d"), Some("-Cx"), profile), format!("-L/c d\x1f{ours}"));
+        assert_eq!(flags(Some(""), Some("-Cx"), profile), ours);
     }
 
     #[test]
