@@ -43,7 +43,7 @@ impl Leaders {
         Leaders { led, leaderless: replicas }
     }
 
-    /// Sorts `leaderless`: the replicas whose own leader has answered, but not for all of their keys, as after a split;
+    /// Divides `leaderless`: the replicas whose own leader has answered, but not for all of their keys, as after a split;
     /// and all keys of the others.
     pub(crate) fn outdated_and_unled(&self) -> (BTreeSet<RangeId>, SpanSet) {
         let answered: BTreeSet<RangeId> = self.led.iter().map(|range| range.descriptor.id).collect();

@@ -23,13 +23,13 @@ pub(super) const CONFIRMED_WITHIN: Duration = Duration::from_secs(2);
 #[derive(Clone)]
 pub struct Mover {
     /// The replicas of this node, and what it knows of the others.
-    pub node: RangeStatuses,
+    pub(super) ranges: RangeStatuses,
 }
 
 impl Mover {
     /// For the node that has these ranges.
     pub fn new(ranges: &RangeStatuses) -> Mover {
-        Mover { node: ranges.clone() }
+        Mover { ranges: ranges.clone() }
     }
 
     /// Carries out a move, and returns when it is complete. If this is dropped, the range keeps its replicas.
@@ -37,7 +37,7 @@ impl Mover {
     /// # Errors
     /// If the range has changed since the move was planned, or the new replica cannot be added.
     pub async fn execute(&self, step: &Move) -> Result<(), String> {
-        let here = self.node.store.node();
+        let here = self.ranges.store.node();
         let moves_leader = match step.change {
             Change::Leader { .. } => true,
             Change::Replica { from, .. } => from == here,
@@ -46,7 +46,7 @@ impl Mover {
         // A node that leaves does not wait for a transaction, which may be idle.
         if (moves_leader || step.via.is_some())
             && step.reason != Reason::Leaving
-            && self.node.store.would_lose_locks(step.range)
+            && self.ranges.store.would_lose_locks(step.range)
         {
             return Err("transactions hold more row locks in it than a transfer carries".to_owned());
         }
@@ -56,10 +56,10 @@ impl Mover {
             self.transfer(step, via).await?;
             drop(claimed);
             let rest = Call::carry_out(Move { via: None, ..step.clone() });
-            return self.node.peers.call(via, &rest).await.unwrap_or_else(|error| Err(error.to_string()));
+            return self.ranges.peers.call(via, &rest).await.unwrap_or_else(|error| Err(error.to_string()));
         }
         // The previous leaseholder may learn of this one a moment before it serves.
-        drop(tokio::time::timeout(BEGINS_WITHIN, self.node.store.wait_until_led(step.range)).await);
+        drop(tokio::time::timeout(BEGINS_WITHIN, self.ranges.store.wait_until_led(step.range)).await);
         let (range, _claim) = self.claim(step.range, step.generation)?;
         match step.change {
             Change::Leader { to } => {
@@ -67,7 +67,7 @@ impl Mover {
                 self.transfer(step, to).await?;
                 // Only here is the new leaseholder the result. Other moves go on with whichever node is elected, or
                 // are refused by a node that does not lead.
-                match self.node.store.leaseholder(step.range) {
+                match self.ranges.store.leaseholder(step.range) {
                     Some(other) if other != to => Err(format!("node {} was elected instead", other.0)),
                     _ => Ok(()),
                 }
@@ -76,19 +76,22 @@ impl Mover {
                 let is_join = matches!(step.change, Change::Join { .. });
                 let (right, _claim) = self.claim(right, generation)?;
                 let gates = &parking_lot::Mutex::new(None);
-                let merged =
-                    self.node.store.unite((range, right), is_join, |merge: Merge, frozen: bool| async move {
+                let merged = self.ranges.store.unite(
+                    (range, right),
+                    is_join,
+                    |merge: Merge, frozen: bool| async move {
                         // From the freeze on, no locks are granted anyway.
                         *gates.lock() = None;
                         let (left, right) = (merge.left.id, merge.right.id);
                         let is_ready = self.all_ready(merge, frozen).await;
                         if is_ready && !frozen && (is_join || step.reason.is_trial()) {
                             // If locks remain, the freeze fails and says so.
-                            let closed = self.node.store.drain_locks(left, right).await;
+                            let closed = self.ranges.store.drain_locks(left, right).await;
                             *gates.lock() = closed;
                         }
                         is_ready
-                    });
+                    },
+                );
                 merged.await.map_err(|error| error.to_string())
             }
             Change::Replica { from, to } => {
@@ -102,7 +105,8 @@ impl Mover {
                 if from != here {
                     // A replica that is removed before it applies a split never creates the new range, which then has
                     // one replica less. A node that leaves may not be able to apply anything.
-                    let applied = self.node.store.wait_until_applied_at(from, &range, CONFIRMED_WITHIN).await;
+                    let applied =
+                        self.ranges.store.wait_until_applied_at(from, &range, CONFIRMED_WITHIN).await;
                     if step.reason != Reason::Leaving {
                         applied.map_err(|error| error.to_string())?;
                     }
@@ -117,25 +121,33 @@ impl Mover {
 
     /// Gives a claimed range these members, if they may have its rows.
     pub(super) async fn change_members(&self, range: &RangeDescriptor, next: &Members) -> Result<(), String> {
-        let term =
-            residency::permit(&self.node.store, self.node.peers.network(), &self.node.overview, range, next)
-                .await?;
-        Box::pin(self.node.store.change_members(range.id, term, next))
+        let term = residency::permit(
+            &self.ranges.store,
+            self.ranges.peers.network(),
+            &self.ranges.overview,
+            range,
+            next,
+        )
+        .await?;
+        Box::pin(self.ranges.store.change_members(range.id, term, next))
             .await
             .map_err(|error| error.to_string())
     }
 
     /// A range that is led here and has this generation. Its replicas do not change while the claim exists.
     pub(super) fn claim(&self, id: RangeId, generation: u64) -> Result<(RangeDescriptor, Claim), String> {
-        let claim =
-            self.node.overview.claim(id).ok_or_else(|| format!("the replicas of {id} are being changed"))?;
-        match self.node.store.led_range(id).map_err(|error| error.to_string())? {
-            Some(range) if range.non_voters().next().is_some() && self.node.store.is_changing(&range) => {
+        let claim = self
+            .ranges
+            .overview
+            .claim(id)
+            .ok_or_else(|| format!("the replicas of {id} are being changed"))?;
+        match self.ranges.store.led_range(id).map_err(|error| error.to_string())? {
+            Some(range) if range.non_voters().next().is_some() && self.ranges.store.is_changing(&range) => {
                 Err(format!("the replicas of {id} are being changed"))
             }
             Some(range) if range.generation == generation => Ok((range, claim)),
             Some(_) => Err(format!("{id} has changed")),
-            None => Err(format!("node {} does not lead {id}", self.node.store.node().0)),
+            None => Err(format!("node {} does not lead {id}", self.ranges.store.node().0)),
         }
     }
 
@@ -144,9 +156,9 @@ impl Mover {
         let ask = if merge.is_join { Call::ready_to_join } else { Call::ready_to_merge };
         let call = ask(Box::new(merge.clone()), frozen);
         let asking = Members::of(&merge.left).all().into_iter().map(async |node| {
-            match node == self.node.store.node() {
-                true => self.node.store.is_ready_to_merge(&merge, frozen).await,
-                false => self.node.peers.call(node, &call).await.unwrap_or(false),
+            match node == self.ranges.store.node() {
+                true => self.ranges.store.is_ready_to_merge(&merge, frozen).await,
+                false => self.ranges.peers.call(node, &call).await.unwrap_or(false),
             }
         });
         let answers =
@@ -157,7 +169,7 @@ impl Mover {
     /// A follower that lacks the log cannot take over, and the range would have no leaseholder until an election. A node
     /// that leaves accepts that.
     pub(super) async fn check_target(&self, step: &Move, to: NodeId) -> Result<(), String> {
-        let confirming = self.node.store.wait_until_confirmed(step.range, to);
+        let confirming = self.ranges.store.wait_until_confirmed(step.range, to);
         match tokio::time::timeout(CONFIRMED_WITHIN, confirming).await {
             Err(_) if step.reason != Reason::Leaving => {
                 Err(format!("node {} does not keep up with the log", to.0))
@@ -167,11 +179,11 @@ impl Mover {
     }
 
     pub(super) async fn transfer(&self, step: &Move, to: NodeId) -> Result<(), String> {
-        let transferring = self.node.store.transfer_leadership(step.range, to);
+        let transferring = self.ranges.store.transfer_leadership(step.range, to);
         tokio::time::timeout(TRANSFER_MAX, transferring)
             .await
             .map_err(|_| "no other leaseholder yet".to_owned())?;
-        match self.node.store.is_leading(step.range) {
+        match self.ranges.store.is_leading(step.range) {
             true => Err(format!("node {} has not taken over", to.0)),
             false => Ok(()),
         }

@@ -158,9 +158,9 @@ impl Mover {
     /// If that is not possible now.
     pub fn settle(&self, id: RangeId) -> BoxFuture<'_, Result<Step, String>> {
         Box::pin(async move {
-            let (network, here) = (self.node.peers.network(), self.node.store.node());
-            let zones = self.node.overview.refresh_zones(network).await?;
-            let generation = self.node.store.descriptor(id).map_or(0, |range| range.generation);
+            let (network, here) = (self.ranges.peers.network(), self.ranges.store.node());
+            let zones = self.ranges.overview.refresh_zones(network).await?;
+            let generation = self.ranges.store.descriptor(id).map_or(0, |range| range.generation);
             let (range, _claim) = self.claim(id, generation)?;
             if range.is_grouped() {
                 return Ok(Step::Leave(range.guests().cloned().collect()));
@@ -170,7 +170,7 @@ impl Mover {
                 return Ok(Step::Split(boundaries));
             }
             let zone = zones.at(&range.span);
-            let nodes = look(network, &self.node.overview, &BTreeMap::new());
+            let nodes = look(network, &self.ranges.overview, &BTreeMap::new());
             let (voters, misfit) = best_voters(&range, here, zone, &nodes);
             let live = nodes.iter().filter(|seen| seen.live && voters.contains(&seen.node));
             let ranked = live.map(|seen| {
@@ -192,7 +192,7 @@ impl Mover {
             let best = Members { non_voters: non_voters(&range, &voters, zone, &nodes), voters };
             if best == had && leader == here {
                 // MR3: a leader with a lease knows all members.
-                let is_sure = self.node.store.has_lease(id).await && !self.node.store.is_changing(&range);
+                let is_sure = self.ranges.store.has_lease(id).await && !self.ranges.store.is_changing(&range);
                 return is_sure
                     .then_some(Step::Settled(range.span))
                     .ok_or_else(|| format!("{id} has no quorum"));
@@ -209,7 +209,7 @@ impl Mover {
                 self.change_and_log(&range, &best).await?;
             }
             if leader != here {
-                if self.node.store.would_lose_locks(id) {
+                if self.ranges.store.would_lose_locks(id) {
                     return Err(format!("transactions hold more row locks in {id} than a transfer carries"));
                 }
                 let step = Move {
@@ -232,7 +232,7 @@ impl Mover {
         range: &RangeDescriptor,
         staying: &BTreeSet<NodeId>,
     ) -> Result<(), String> {
-        let (store, live) = (&self.node.store, self.node.peers.live());
+        let (store, live) = (&self.ranges.store, self.ranges.peers.live());
         for node in Members::of(range).voters {
             if !live.contains(&node) {
                 continue;
@@ -255,15 +255,15 @@ impl Mover {
         let changed = self.change_members(range, next).await;
         let nodes: Vec<String> = next.all().iter().map(|node| node.0.to_string()).collect();
         let event = RangeEvent {
-            at: self.node.store.wall_time(),
-            node: self.node.store.node(),
+            at: self.ranges.store.wall_time(),
+            node: self.ranges.store.node(),
             range: range.id,
             change: format!("move replicas to nodes {}", nodes.join(", ")),
             key: None,
             reason: "a statement waits for the range to reach its regions".to_owned(),
             error: changed.clone().err(),
         };
-        self.node.overview.log().add(Action::MoveReplica, event);
+        self.ranges.overview.log().add(Action::MoveReplica, event);
         changed
     }
 }
