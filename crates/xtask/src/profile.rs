@@ -41,6 +41,9 @@ pub fn guide(cargo: &mut Command) -> Result<()> {
 pub fn train(args: &[String]) -> Result<()> {
     let (binary, rest) = Binary::parse(args)?;
     if rest.iter().any(|arg| matches!(*arg, "--help" | "-h")) {
+        println!(
+            "cargo xtask train [--binary PATH] supplies the binary and --profiles, and passes the rest to:\n"
+        );
         return bench::run_program("training", setup::bench_tools, args);
     }
     // Now, so that a missing tool does not show after the long build.
@@ -57,7 +60,8 @@ pub fn train(args: &[String]) -> Result<()> {
     }
     fs::create_dir_all(&counts)?;
     let own = [format!("--binary={}", binary.display()), format!("--profiles={}", counts.display())];
-    let all: Vec<String> = own.into_iter().chain(rest.into_iter().map(str::to_owned)).collect();
+    // The last `--profiles` counts.
+    let all: Vec<String> = rest.into_iter().map(str::to_owned).chain(own).collect();
     bench::run_program("training", setup::bench_tools, &all)?;
 
     // Without `--sparse`, a function that the training has not run would count as cold, and be optimised for size.

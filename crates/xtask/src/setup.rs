@@ -42,6 +42,9 @@ pub fn test_tools() -> Result<()> {
     if !has("sqlite3") {
         packages.push("sqlite3");
     }
+    if !has("xz") {
+        packages.push("xz-utils");
+    }
     if !has("chromium") {
         packages.extend(["chromium", "fonts-dejavu-core"]);
     }
