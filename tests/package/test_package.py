@@ -25,7 +25,8 @@ from harness import ROOT, psql
 
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 INSTALLED = os.environ.get("HOLDFAST_INSTALLED")
-BINARY_BYTES_MAX = 80_000_000
+# Decision 0014 prefers speed to size, and the guided build has 115 MB. This only finds growth that nobody intended.
+BINARY_BYTES_MAX = 130_000_000
 FREE_PORTS = ["--sql-addr", "127.0.0.1:0", "--rpc-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0"]
 # Nothing of the checkout or of the user's own cluster. dpkg needs the programs in sbin.
 ENV = {"PATH": f"{os.environ['PATH']}:/usr/sbin:/sbin", "LC_ALL": "C"}
@@ -139,7 +140,7 @@ def service_command(files, directory, *edits):
     return [files.binary, *arguments]
 
 
-def test_the_binary_is_small(files):
+def test_the_binary_has_not_grown(files):
     assert files.binary.stat().st_size <= BINARY_BYTES_MAX
 
 
