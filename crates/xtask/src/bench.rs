@@ -2,6 +2,7 @@
 //! `cargo xtask budgets`: counts of the work in one small transaction (`tests/budgets`).
 //! `cargo xtask capacity`: throughput by the number of nodes (`tests/capacity`).
 
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Result;
@@ -26,14 +27,21 @@ pub fn capacity(args: &[String]) -> Result<()> {
 }
 
 /// Runs a program of `tests` on the binary that the arguments choose.
-pub fn run_program(module: &str, install_tools: fn() -> Result<()>, args: &[String]) -> Result<()> {
+fn run_program(module: &str, install_tools: fn() -> Result<()>, args: &[String]) -> Result<()> {
     let (binary, rest) = Binary::parse(args)?;
     install_tools()?;
+    run_on(module, || binary.build(), &rest).map(drop)
+}
+
+/// Runs a program of `tests` on the binary from `build`. Returns false if it has only printed its help, which needs no binary.
+pub fn run_on(module: &str, build: impl FnOnce() -> Result<PathBuf>, args: &[&str]) -> Result<bool> {
     let mut command = Command::new(test::python()?);
     // The working directory stays, so that relative paths in the arguments are right.
     command.env("PYTHONPATH", root().join("tests")).args(["-m", module]);
-    if !rest.iter().any(|arg| matches!(*arg, "--help" | "-h")) {
-        command.arg(binary.build()?);
+    let works = !args.iter().any(|arg| matches!(*arg, "--help" | "-h"));
+    if works {
+        command.arg(build()?);
     }
-    run_command(command.args(rest))
+    run_command(command.args(args))?;
+    Ok(works)
 }

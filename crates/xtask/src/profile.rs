@@ -11,7 +11,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::binary::{Binary, optimised_build, target_dir};
-use crate::shell::{has, output, root, run};
+use crate::shell::{output, root, run};
 use crate::{bench, setup};
 
 const STORED: &str = "deploy/profile/holdfast.profdata.xz";
@@ -29,7 +29,7 @@ pub fn guide(cargo: &mut Command) -> Result<()> {
              `cargo xtask train` renews the profile"
         );
     }
-    install_xz()?;
+    setup::xz()?;
     let unpacked = target_dir()?.join("profile/holdfast.profdata");
     unpack(&root().join(STORED), &unpacked)?;
     let own = (std::env::var("CARGO_ENCODED_RUSTFLAGS").ok(), std::env::var("RUSTFLAGS").ok());
@@ -40,32 +40,30 @@ pub fn guide(cargo: &mut Command) -> Result<()> {
 /// `train [--binary PATH]`, and whatever else `tests/training` takes. The binary must be an instrumented one.
 pub fn train(args: &[String]) -> Result<()> {
     let (binary, rest) = Binary::parse(args)?;
-    if rest.iter().any(|arg| matches!(*arg, "--help" | "-h")) {
-        println!(
-            "cargo xtask train [--binary PATH] supplies the binary and --profiles, and passes the rest to:\n"
-        );
-        return bench::run_program("training", setup::bench_tools, args);
-    }
-    // Now, so that a missing tool does not show after the long build.
-    let profdata = profdata()?;
-    install_xz()?;
+    ensure!(binary != Binary::Release, "train takes no --release: it builds an instrumented binary");
     let work = target_dir()?.join("profile");
-    let binary = match binary {
-        Binary::Given(path) => path,
-        Binary::Demo | Binary::Release => instrumented(&work.join("instrumented"))?,
-    };
     let (counts, merged) = (work.join("counts"), work.join("merged.profdata"));
-    if counts.exists() {
-        fs::remove_dir_all(&counts)?;
-    }
-    fs::create_dir_all(&counts)?;
-    let own = [format!("--binary={}", binary.display()), format!("--profiles={}", counts.display())];
+    let prepare = || {
+        // Now, so that a missing tool does not show after the long build.
+        profdata()?;
+        setup::xz()?;
+        if counts.exists() {
+            fs::remove_dir_all(&counts)?;
+        }
+        match binary {
+            Binary::Demo => instrumented(&work.join("instrumented")),
+            given => given.build(),
+        }
+    };
     // The last `--profiles` counts.
-    let all: Vec<String> = rest.into_iter().map(str::to_owned).chain(own).collect();
-    bench::run_program("training", setup::bench_tools, &all)?;
+    let profiles = format!("--profiles={}", counts.display());
+    setup::bench_tools()?;
+    if !bench::run_on("training", prepare, &[&rest[..], &[&profiles]].concat())? {
+        return Ok(());
+    }
 
     // Without `--sparse`, a function that the training has not run would count as cold, and be optimised for size.
-    run(Command::new(profdata).args(["merge", "--sparse", "--output"]).arg(&merged).arg(&counts))?;
+    run(Command::new(profdata()?).args(["merge", "--sparse", "--output"]).arg(&merged).arg(&counts))?;
     run(Command::new("xz").args(["--force", "-9"]).arg(&merged))?;
     fs::copy(merged.with_extension("profdata.xz"), root().join(STORED))?;
     fs::write(root().join(TRAINED_WITH), inputs()?)?;
@@ -122,10 +120,6 @@ fn profdata() -> Result<PathBuf> {
         "please run `rustup component add llvm-tools`, or set LLVM_PROFDATA to the {PROFDATA} of the LLVM in `rustc -vV`"
     );
     Ok(path)
-}
-
-fn install_xz() -> Result<()> {
-    if has("xz") { Ok(()) } else { setup::apt(&["xz-utils"]) }
 }
 
 fn read(path: &Path) -> Result<Vec<u8>> {

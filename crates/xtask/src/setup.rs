@@ -42,9 +42,6 @@ pub fn test_tools() -> Result<()> {
     if !has("sqlite3") {
         packages.push("sqlite3");
     }
-    if !has("xz") {
-        packages.push("xz-utils");
-    }
     if !has("chromium") {
         packages.extend(["chromium", "fonts-dejavu-core"]);
     }
@@ -55,6 +52,7 @@ pub fn test_tools() -> Result<()> {
         packages.push("libpostgresql-jdbc-java");
     }
     apt(&packages)?;
+    xz()?;
     wal2json()?;
     // Since Debian 13 it has a package of its own.
     unpack("promtool", &["promtool", "prometheus"])?;
@@ -70,6 +68,11 @@ pub fn nextest() -> Result<()> {
     // It only starts other programs, so optimising it would cost more time than it saves.
     let install = ["install", "--locked", "--debug", NEXTEST];
     run(cargo().args(install).env("CARGO_PROFILE_DEV_DEBUG", "false").env_remove("CARGO_TARGET_DIR"))
+}
+
+/// The program that packs and unpacks the profile of the release build.
+pub fn xz() -> Result<()> {
+    if has("xz") { Ok(()) } else { apt(&["xz-utils"]) }
 }
 
 /// QEMU, to run the binary on older CPUs.
