@@ -26,4 +26,5 @@ jobs:
             ~/.cache/holdfast/rocksdb-*
           key: ${{ runner.os }}-optimised-${{ hashFiles('Cargo.lock', 'crates/xtask/src/rocksdb.rs') }}
           restore-keys: ${{ runner.os }}-
+      - run: sudo .github/add-swap
       - run: cargo xtask test --long

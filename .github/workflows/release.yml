@@ -16,7 +16,11 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     # Debian 12: a binary that is built on the runner itself would need its newer glibc.
-    container: rust:1-bookworm
+    container:
+      image: rust:1-bookworm
+      # Both are for add-swap.
+      options: --privileged
+      volumes: ["/mnt:/mnt"]
     timeout-minutes: 180
     env:
       # In a container, git may refuse the checkout, which belongs to another user.
@@ -35,6 +39,7 @@ jobs:
             echo "::error::docs/changelog.md has no section $version"
             exit 1
           fi
+      - run: .github/add-swap
       - run: cargo xtask package
       - uses: actions/upload-artifact@v4
         with:
