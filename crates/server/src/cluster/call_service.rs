@@ -22,7 +22,6 @@ use super::range_status::RangeStatuses;
 use super::traced_requests;
 use super::txn_status::TxnStatus;
 use crate::external_io::NodeStores;
-use crate::placement::mover::Mover;
 use crate::repair::Repair;
 
 /// The parts of this node that answer calls.
@@ -39,8 +38,6 @@ pub struct Handlers {
     pub txns: Arc<TxnStatus>,
     /// Notifications from other nodes.
     pub gateways: OtherGateways,
-    /// Moves replicas of ranges that this node leads.
-    pub mover: Mover,
     /// The engines of this node.
     pub engines: storage::Engines,
     /// The `--external-io-dir` of this node.

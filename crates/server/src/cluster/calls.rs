@@ -30,6 +30,7 @@ use super::regions::{self, Distances};
 use super::write_pressure::WritePressure;
 use super::{commit_notices, forwarded_commits};
 use crate::external_io::FolderCall;
+use crate::placement::mover::Mover;
 use crate::placement::overview::{NodeReport, RangeCosts, Summary};
 use crate::placement::plan::Move;
 use crate::placement::reporter::Cursor;
@@ -102,7 +103,7 @@ calls! {
         => survey::answer(&node.ranges, summary, || survey::whole_report(&node.ranges))?;
     /// Moves a replica or the leadership of a range that the node leads, or merges it. The answer comes when this is
     /// complete, or says why it has failed.
-    Move carry_out(step: Move) -> Result<(), String>, (V5, Purpose::Placement) => node.mover.execute(&step).await;
+    Move carry_out(step: Move) -> Result<(), String>, (V5, Purpose::Placement) => Mover::new(&node.ranges).execute(&step).await;
     /// The load of the ranges that the node leads.
     Loads loads -> Vec<(RangeId, RangeLoad)>, (V5, Purpose::Status) => node.store().loads();
     /// The last changes of ranges that the node decided on.
@@ -223,7 +224,7 @@ calls! {
     RefreshZones refresh_zones -> bool, (V7, Purpose::Placement)
         => node.ranges.overview.refresh_zones(node.peers().network()).await.is_ok();
     /// Brings a range that the node leads a step closer to its zone.
-    Settle settle(range: RangeId) -> Result<settle::Step, String>, (V7, Purpose::Placement) => node.mover.settle(range).await;
+    Settle settle(range: RangeId) -> Result<settle::Step, String>, (V7, Purpose::Placement) => Mover::new(&node.ranges).settle(range).await;
     /// The round trips from the node to the other regions.
     Distances distances -> Distances, (V7, Purpose::Status) => regions::distances(node.peers().network());
     /// [`Call::ReadyToMerge`] for a join of two Raft groups.

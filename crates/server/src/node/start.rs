@@ -58,7 +58,6 @@ use crate::debug_bundle::BundleSource;
 use crate::external_io::NodeStores;
 use crate::listen::Port;
 use crate::placement::balancer::Balancer;
-use crate::placement::mover::Mover;
 use crate::placement::overview::Overview;
 use crate::placement::reporter::Reporter;
 use crate::placement::zones::Zones;
@@ -512,7 +511,6 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             waits: waits.clone(),
             txns: txns.clone(),
             gateways: gateways.clone(),
-            mover: Mover::new(&status),
         });
         store.tell_leaders();
         if *earlier == ProcessId(0) && identity.node == NodeId(1) {
