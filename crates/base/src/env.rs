@@ -35,6 +35,11 @@ pub trait PhysicalClock: Send + Sync + 'static {
     fn uptime(&self) -> Option<Uptime> {
         None
     }
+    /// How often the wall clock has made a large step forward that [`PhysicalClock::wall`] did not follow at once. The
+    /// machine may have been frozen each time, so a lease from before a step has ended (CL4).
+    fn steps_forward(&self) -> u32 {
+        0
+    }
 }
 
 /// How to run blocking work, such as engine calls that may wait for a disk.

@@ -65,11 +65,13 @@ struct Lease {
     value: Option<Bytes>,
     since: Timestamp,
     until: Timestamp,
+    /// The clock's steps forward before the last request.
+    steps_forward: u32,
 }
 
 impl Default for Lease {
     fn default() -> Lease {
-        Lease { value: None, since: Timestamp::ZERO, until: Timestamp::ZERO }
+        Lease { value: None, since: Timestamp::ZERO, until: Timestamp::ZERO, steps_forward: 0 }
     }
 }
 
@@ -99,7 +101,8 @@ impl LeasedKey {
     /// The value at this timestamp, if it is known without a request.
     pub fn value_at(self: &Arc<Self>, read_ts: Timestamp) -> Option<Option<Bytes>> {
         let state = self.state.read();
-        if !state.lease.covers(read_ts, read_ts) {
+        // CL4: after a step, a timestamp that stands for the present may be old.
+        if !state.lease.covers(read_ts, read_ts) || state.lease.steps_forward != self.steps_forward() {
             return None;
         }
         let value = state.lease.value.clone();
@@ -157,8 +160,12 @@ impl LeasedKey {
         self.state.read().lease.covers(from, to)
     }
 
+    fn steps_forward(&self) -> u32 {
+        self.coordinator.env.clock().steps_forward()
+    }
+
     async fn ask(&self) {
-        let before = self.state.read().given_back;
+        let (before, steps_forward) = (self.state.read().given_back, self.steps_forward());
         let Coordinator { node: holder, process, .. } = *self.coordinator;
         let request = Request::ReadLease(ReadLeaseRequest { key: self.key.clone(), holder, process });
         let topology = self.coordinator.env.topology();
@@ -172,7 +179,7 @@ impl LeasedKey {
         if let Ok(Ok(Response::ReadLease(Some(lease)))) = answer
             && state.given_back == before
         {
-            state.learn(lease);
+            state.learn(lease, steps_forward);
         }
     }
 
@@ -225,14 +232,13 @@ impl State {
         self.unknown_until == self.promised
     }
 
-    fn learn(&mut self, new: ReadLease) {
+    fn learn(&mut self, new: ReadLease, steps_forward: u32) {
         let ReadLease { value, since, until } = new;
         self.promised = until.max(self.promised);
         if since == self.lease.since {
-            self.lease.until = until.max(self.lease.until);
-            self.lease.value = value;
+            self.lease = Lease { value, since, until: until.max(self.lease.until), steps_forward };
         } else if since > self.lease.since {
-            self.lease = Lease { value, since, until };
+            self.lease = Lease { value, since, until, steps_forward };
         }
     }
 }

@@ -203,11 +203,15 @@ impl PhysicalClock for SteadyClock {
     /// CL4: a step forward may be right, because a hypervisor can stop a machine together with its uptime. Other nodes
     /// may lead its ranges by now. So each such step lets the time of a lease pass.
     fn monotonic(&self) -> Duration {
-        self.machine.monotonic() + self.lease * self.steps_forward.load(Ordering::SeqCst)
+        self.machine.monotonic() + self.lease * self.steps_forward()
     }
 
     fn uptime(&self) -> Option<Uptime> {
         self.machine.uptime()
+    }
+
+    fn steps_forward(&self) -> u32 {
+        self.steps_forward.load(Ordering::SeqCst)
     }
 }
 
@@ -318,6 +322,7 @@ mod tests {
         let (_, clock) = stepped(DAY);
         assert_eq!(shown(&clock), 0);
         assert_eq!(clock.monotonic(), replica::Config::default().lease);
+        assert_eq!(clock.steps_forward(), 1);
     }
 
     #[test]

@@ -117,6 +117,22 @@ impl World {
 }
 
 #[tokio::test(start_paused = true)]
+async fn cl4_a_step_of_the_clock_ends_a_lease_until_it_is_granted_again() {
+    let w = world(true).await;
+    let now = || w.gate_coordinator().clock().now().unwrap();
+    let version = Some(Some(Bytes::from_static(b"1")));
+    assert_eq!(w.version.read_at(now()).await, version);
+    tokio::time::advance(LEASE / 10).await;
+    assert_eq!(w.version.value_at(now()), version);
+
+    support::STEPS_FORWARD.set(1);
+    assert_eq!(w.version.value_at(now()), None);
+    let asked = w.gate.sent.load(Ordering::Relaxed);
+    assert_eq!(w.version.read_at(now()).await, version);
+    assert_eq!(w.gate.sent.load(Ordering::Relaxed), asked + 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_leased_key_is_read_without_a_message() {
     let w = world(true).await;
     let now = || w.gate_coordinator().clock().now().unwrap();

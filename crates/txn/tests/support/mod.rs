@@ -1,6 +1,7 @@
 //! Coordinators and transactions for the tests of this crate.
 #![allow(dead_code)] // Each test binary uses a part.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,11 @@ use hybrid_clock::Clock;
 use proto::{KvSender, Partition};
 use txn::{Coordinator, Parts, Peers, Settings, Transaction, TxnOptions};
 
+thread_local! {
+    /// The [`PhysicalClock::steps_forward`] of all coordinators on this thread.
+    pub static STEPS_FORWARD: Cell<u32> = const { Cell::new(0) };
+}
+
 struct NoClock;
 impl PhysicalClock for NoClock {
     fn wall(&self) -> u64 {
@@ -19,6 +25,9 @@ impl PhysicalClock for NoClock {
     }
     fn monotonic(&self) -> Duration {
         Duration::ZERO
+    }
+    fn steps_forward(&self) -> u32 {
+        STEPS_FORWARD.get()
     }
 }
 
