@@ -87,7 +87,8 @@ async fn delete_merged(store: &Store, peers: &Peers, outdated: &[RangeId]) {
 
 /// Deletes replicas in quarantine that are no longer voters.
 async fn delete_quarantined(store: &Store, peers: &Peers) {
-    for node in peers.live() {
+    // Also those that only a third node can reach: this node is not ready until their ranges are deleted here.
+    for node in peers.members().into_iter().filter(|node| *node != store.node()) {
         let quarantined = store.quarantined();
         if quarantined.is_empty() {
             return;

@@ -1,10 +1,15 @@
 //! Checks of three nodes whose engines the tests change.
 
+use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
+use base::env::{Listener, Net, Stream};
 use base::{Key, Span};
+use proto::BoxFuture;
 use server::repair::{RangeReport, RepairAnswer, RepairQuestion, Verdict};
-use storage::{Engine as _, Space, WriteBatch};
+use storage::keys::{RangeState, range_state_key};
+use storage::{Engine as _, Engines, MemEngine, Space, WriteBatch};
 use tokio_postgres::Client;
 
 use crate::support::{SOON, TestNode, add_node, until};
@@ -130,4 +135,50 @@ async fn the_background_check_finds_a_missing_index_entry() {
         evidence.contains("holdfast.public.t") && evidence.contains("index t_n_key: missing entry"),
         "{evidence}"
     );
+}
+
+/// A network whose firewall rejects the connections to one address.
+struct Firewall {
+    net: Arc<dyn Net>,
+    closed: String,
+}
+
+impl Net for Firewall {
+    fn listen<'a>(&'a self, at: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+        self.net.listen(at)
+    }
+
+    fn connect<'a>(&'a self, to: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        if to == self.closed {
+            return Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) });
+        }
+        self.net.connect(to)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_quarantined_replica_without_a_vote_is_deleted_although_its_node_cannot_reach_the_leader() {
+    let (nodes, _client) = three(Duration::ZERO).await;
+    let range = nodes[0].node.store().led_ranges().unwrap()[0].id;
+    let (data, log) = MemEngine::pair();
+    let start = async || {
+        let env = base::env::os::env();
+        let firewall = Firewall { net: env.net().clone(), closed: nodes[0].node.rpc_addr.clone() };
+        let engines = Engines { data: Arc::new(data.clone()), log: Arc::new(log.clone()) };
+        let starting = crate::support::start(env.with_net(Arc::new(firewall)), engines, |config| {
+            (config.bootstrap_expect, config.join) = (None, vec![nodes[1].node.rpc_addr.clone()]);
+            config.max_offset = Duration::from_millis(250);
+        });
+        let (node, temp) = tokio::time::timeout(SOON, starting).await.expect("it starts");
+        (node.unwrap(), temp)
+    };
+    let (fourth, _temp) = start().await;
+    fourth.drain(async {}).await.unwrap();
+    let mut mark = WriteBatch::new();
+    mark.put(Space::Local, &range_state_key(range, RangeState::Quarantined), &[1]);
+    data.write_synced(&mark).unwrap();
+
+    let (fourth, _temp) = start().await;
+    assert_eq!(fourth.store().quarantined(), [range]);
+    until("the replica is deleted", async || fourth.store().quarantined().is_empty()).await;
 }

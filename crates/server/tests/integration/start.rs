@@ -15,7 +15,8 @@ async fn a_disk_that_fails_ends_the_start() {
         let log = FaultEngine::new(Arc::new(log));
         log.fail_nth(Call::Sync, n, Error::Io("the disk is broken".to_owned()));
         let engines = Engines { data: Arc::new(data), log: Arc::new(log.clone()) };
-        let starting = tokio::time::timeout(Duration::from_secs(20), crate::support::start(engines, |_| ()));
+        let starting = crate::support::start(base::env::os::env(), engines, |_| ());
+        let starting = tokio::time::timeout(Duration::from_secs(20), starting);
         let (node, _temp) = starting.await.unwrap_or_else(|_| panic!("sync {n} failed, and the start hangs"));
         match node {
             Ok(_) if log.failure_pending() => break,

@@ -37,7 +37,7 @@ impl TestNode {
         log: MemEngine,
         adjust: impl FnOnce(&mut Config),
     ) -> TestNode {
-        let (node, temp) = start(engines, adjust).await;
+        let (node, temp) = start(base::env::os::env(), engines, adjust).await;
         TestNode { node: node.expect("a node"), data, log, _temp: temp }
     }
 
@@ -59,6 +59,7 @@ impl TestNode {
 
 /// Starts a node on these engines. Returns the result, and the directory of its temporary files.
 pub async fn start(
+    env: base::env::Env,
     engines: Engines,
     adjust: impl FnOnce(&mut Config),
 ) -> (Result<Node, StartError>, tempfile::TempDir) {
@@ -112,7 +113,7 @@ pub async fn start(
         drain_timeout: Duration::from_secs(10),
     };
     adjust(&mut config);
-    let node = Node::start(base::env::os::env(), config, engines, Box::new(|_| Ok(()))).await;
+    let node = Node::start(env, config, engines, Box::new(|_| Ok(()))).await;
     (node, temp)
 }
 
