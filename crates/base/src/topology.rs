@@ -100,11 +100,6 @@ impl Topology {
         self.0.nodes.read().values().map(|peer| peer.round_trip).max().unwrap_or_default()
     }
 
-    /// The round trip to allow for an address that has answered no ping yet.
-    pub fn unmeasured(&self) -> Duration {
-        if self.region().is_some() { ROUND_TRIP_MAX } else { Duration::ZERO }
-    }
-
     /// Whether a client would notice a wait for some other region.
     pub fn is_distant(&self) -> bool {
         self.farthest() >= DISTANT_FROM

@@ -36,8 +36,6 @@ pub(super) const NO_CLUSTER: &str = "the node belongs to no cluster yet";
 
 /// Interval between two rounds of questions.
 const ROUND: Duration = Duration::from_millis(100);
-/// Timeout of a question.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// A founder that has all promises must create the cluster within this time, or not at all.
 const PROMISE_USED: Duration = Duration::from_secs(3);
 /// How long a promise excludes other founders.
@@ -142,6 +140,9 @@ impl Bootstrap {
                             tracing::info!(%addr, %why, "cannot join the cluster yet");
                             refusals.insert(addr, why);
                         }
+                        Err(error) if failures.insert(error.to_string()) => {
+                            tracing::info!(%addr, why = %error, "cannot join the cluster yet");
+                        }
                         _ => {}
                     },
                     Ok(Answer::Founder(founder)) if founder.number != self.number => founders.push(founder),
@@ -172,7 +173,7 @@ impl Bootstrap {
     async fn ask(&self, env: &Env, addr: &str, question: Question) -> Result<Answer, AdminError> {
         // A new id is a transaction, which may queue behind those of other new nodes.
         let round_trips = if matches!(question, Question::JoinWith { .. }) { 30 } else { 3 };
-        admin::ask(env, addr, question, ANSWER_WITHIN + env.topology().unmeasured() * round_trips).await
+        admin::ask(env, addr, question, admin::within_round_trips(round_trips)).await
     }
 
     /// Asks a member of a cluster for a node id.

@@ -16,8 +16,6 @@ use super::join_service::{Answer, Question};
 
 /// Interval between two rounds. While another node can be reached, no questions are sent.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Timeout of a question.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// The pauses between the questions to an address at which no member of a cluster has answered yet.
 const ASK_AGAIN: Backoff = Backoff { first: LOOK_EVERY, max: Duration::from_secs(30) };
 
@@ -62,7 +60,7 @@ async fn warn_of_other_cluster(env: &Env, cluster: u128, addr: &str) {
 }
 
 async fn ask(env: &Env, addr: &str, question: Question) -> Option<Answer> {
-    admin::ask(env, addr, question, ANSWER_WITHIN + env.topology().unmeasured() * 3).await.ok()
+    admin::ask(env, addr, question, admin::within_round_trips(3)).await.ok()
 }
 
 /// The nodes that the node at this address knows; none if it does not answer or belongs to another cluster.

@@ -675,6 +675,9 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             self.spawn_until_stop("lock waits", node.clone().watch_waits());
         }
         txns.sql.set(&node);
+        // Before the system tables are read: an interrupted merge may have left their range frozen.
+        let thawing = frozen::run(status.store.clone(), coordinator.clone(), overview.clone(), self.stop());
+        self.spawn("frozen-ranges", thawing);
         unless(failure(&self.engines, &status.store, peers.network()), prepare_sql(&node)).await??;
         let finishing = repair::lost_quorum::finish(&self.env, &self.engines.log, &coordinator);
         unless(failure(&self.engines, &status.store, peers.network()), finishing).await??;
@@ -880,10 +883,6 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             ranges,
             limits: self.config.range_limits,
         };
-        self.spawn(
-            "frozen-ranges",
-            frozen::run(store.clone(), coordinator.clone(), overview.clone(), stop.clone()),
-        );
         self.spawn("balancer", balancer.run(stop.clone()));
         self.spawn("checks", repair.clone().run(self.config.check_interval, stop.clone()));
         self.spawn("removed-replicas", replica_gc::run(store.clone(), peers.clone(), stop.clone()));

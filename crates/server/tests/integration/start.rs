@@ -1,10 +1,15 @@
-//! The start of a node whose disk fails.
+//! The start of a node whose disk fails, whose system tables are frozen, or whose cluster is far away.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use proto::{MergeRequest, Request};
 use storage::fault::{Call, FaultEngine};
 use storage::{Engines, Error, MemEngine};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::support::{SOON, TestNode, until};
 
 /// Fails each sync of the log once: the node must report the error and not wait forever.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -32,4 +37,60 @@ async fn a_disk_that_fails_ends_the_start() {
         }
     }
     assert!(refused > 3, "{refused}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_start_ends_an_interrupted_merge_of_the_range_with_the_catalog() {
+    let test = TestNode::start(Duration::from_secs(10)).await;
+    let (sql, store, at) = (test.node.sql(), test.node.store(), catalog::keys::whole_catalog().start);
+    sql.ranges.split_at(at.clone()).await.expect("a split");
+    sql.coordinator.sender().send(Request::Merge(MergeRequest::Allow(at, true))).await.expect("allowed");
+
+    // The machine loses power while the right range is frozen.
+    let disks = RefCell::new(None);
+    let lose_power = async |merge, is_frozen| {
+        let is_ready = store.is_ready_to_merge(&merge, is_frozen).await;
+        if is_ready && is_frozen {
+            let copies = (test.data.fork_crashed(), test.log.fork_crashed());
+            // The running node may have ended the merge before they were copied.
+            disks.replace(Some(copies).filter(|_| store.frozen().contains(&merge)));
+        }
+        is_ready && !is_frozen
+    };
+    until("a merge is interrupted", async || {
+        let mut ranges = store.led_ranges().expect("ranges");
+        ranges.sort_by_key(|range| range.span.start.clone());
+        let [left, right, ..] = &ranges[..] else { return false };
+        store.merge(left.clone(), right.clone(), &lose_power).await.expect_err("it is not confirmed");
+        disks.borrow().is_some()
+    })
+    .await;
+
+    let (data, log) = disks.take().expect("copies");
+    let test = tokio::time::timeout(SOON, TestNode::start_on(data, log, |_| ())).await.expect("it starts");
+    test.connect().await.0.batch_execute("CREATE TABLE t ()").await.expect("the catalog is served");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_without_a_region_joins_a_cluster_whose_answers_take_over_a_second() {
+    let first = TestNode::start(Duration::from_secs(10)).await;
+    let relay = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let (join, member) = (relay.local_addr().expect("an address").to_string(), first.node.rpc_addr.clone());
+    tokio::spawn(async move {
+        while let Ok((mut caller, _)) = relay.accept().await {
+            let mut callee = TcpStream::connect(&member).await.expect("a connection");
+            tokio::spawn(async move {
+                // As long as four round trips between continents.
+                tokio::time::sleep(Duration::from_millis(1200)).await;
+                drop(tokio::io::copy_bidirectional(&mut caller, &mut callee).await);
+            });
+        }
+    });
+
+    let (data, log) = MemEngine::pair();
+    let joining = TestNode::start_on(data, log, |config| {
+        (config.bootstrap_expect, config.join) = (None, vec![join]);
+    });
+    let second = tokio::time::timeout(SOON, joining).await.expect("it joins");
+    assert_eq!(second.node.id(), base::NodeId(2));
 }
