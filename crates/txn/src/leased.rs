@@ -65,7 +65,7 @@ struct Lease {
     value: Option<Bytes>,
     since: Timestamp,
     until: Timestamp,
-    /// The clock's steps forward before the last request.
+    /// The clock's steps forward before the request that brought this lease.
     steps_forward: u32,
 }
 

@@ -14,7 +14,7 @@ use proto::wire::message::{decode, decode_start, encode};
 use super::join_service::{Answer, Question};
 
 /// The timeout of a question that needs so many round trips, to an address whose distance is not known. It may be far
-/// also if the nodes have no regions.
+/// even if the nodes have no regions.
 pub(super) fn within_round_trips(count: u32) -> Duration {
     Duration::from_secs(1) + ROUND_TRIP_MAX * count
 }

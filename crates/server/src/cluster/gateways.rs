@@ -109,9 +109,9 @@ impl exec::Gateways for OtherGateways {
     fn forget_sequence(&self, counter: u32) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let peers = &self.0.peers;
-            let (me, live) = (peers.me().node, peers.live());
+            let live = peers.live();
             let mut waited_for = Vec::new();
-            for node in peers.members().into_iter().filter(|node| *node != me) {
+            for node in peers.others() {
                 let telling = tokio::spawn(tell_of_sequence(Arc::downgrade(&self.0), node, counter));
                 waited_for.extend(live.contains(&node).then_some(telling));
             }

@@ -68,6 +68,11 @@ impl Peers {
         nodes.collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
+    /// [`Peers::members`] without this node.
+    pub fn others(&self) -> Vec<NodeId> {
+        self.members().into_iter().filter(|node| *node != self.me().node).collect()
+    }
+
     /// Calls another node, over the direct connection only.
     pub async fn call<T: DeserializeOwned>(&self, to: NodeId, call: &Ask<T>) -> Result<T, CallError> {
         self.counts.of(call.message()).inc();
@@ -158,8 +163,7 @@ impl Peers {
         call: &Ask<T>,
         within: Duration,
     ) -> Gathered<Vec<(NodeId, T)>> {
-        let nodes = self.members().into_iter().filter(|node| *node != self.me().node);
-        let asking = nodes.map(|node| async move {
+        let asking = self.others().into_iter().map(|node| async move {
             (node, tokio::time::timeout(within, self.call_around(node, call)).await)
         });
         let mut all = Gathered { found: Vec::new(), missing: Vec::new() };

@@ -51,6 +51,11 @@ pub async fn run(store: Store, peers: Peers, stop: CancellationToken) {
     stop.run_until_cancelled(clearing).await;
 }
 
+/// A replica in quarantine keeps this node from being ready. That is worth calls which a third node must relay.
+fn nodes_to_ask(store: &Store, peers: &Peers) -> Vec<NodeId> {
+    if store.quarantined().is_empty() { peers.live() } else { peers.others() }
+}
+
 /// Deletes replicas of ranges that were merged while this node was away or behind (M5).
 async fn delete_merged(store: &Store, peers: &Peers, outdated: &[RangeId]) {
     let frozen = store.frozen().into_iter().map(|merge| merge.right.id);
@@ -62,7 +67,7 @@ async fn delete_merged(store: &Store, peers: &Peers, outdated: &[RangeId]) {
     let here = store.descriptors_of(&suspects).unwrap_or_default().into_iter();
     let starts: BTreeMap<RangeId, Key> = here.map(|range| (range.id, range.span.start)).collect();
     let question = Lookup::Listed(suspects.clone(), starts.values().cloned().collect());
-    let asked = join_all(peers.live().into_iter().map(|node| question.ask(peers, node))).await;
+    let asked = join_all(nodes_to_ask(store, peers).into_iter().map(|node| question.ask(peers, node))).await;
     let (newest, mut by_id, mut answers) = (DescriptorCache::default(), BTreeMap::new(), 1);
     for there in asked.into_iter().flatten() {
         for range in there.ranges {
@@ -87,8 +92,7 @@ async fn delete_merged(store: &Store, peers: &Peers, outdated: &[RangeId]) {
 
 /// Deletes replicas in quarantine that are no longer voters.
 async fn delete_quarantined(store: &Store, peers: &Peers) {
-    // Also those that only a third node can reach: this node is not ready until their ranges are deleted here.
-    for node in peers.members().into_iter().filter(|node| *node != store.node()) {
+    for node in nodes_to_ask(store, peers) {
         let quarantined = store.quarantined();
         if quarantined.is_empty() {
             return;

@@ -10,7 +10,7 @@ use super::txn_status::LOCKS_OUTLIVE;
 
 impl table_locks::Peers for Peers {
     fn others(&self) -> Vec<NodeId> {
-        self.members().into_iter().filter(|node| *node != self.me().node).collect()
+        Peers::others(self)
     }
 
     fn ask(&self, node: NodeId, message: Message) -> BoxFuture<'_, Option<Answer>> {

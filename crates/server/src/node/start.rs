@@ -675,9 +675,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             self.spawn_until_stop("lock waits", node.clone().watch_waits());
         }
         txns.sql.set(&node);
-        // Before the system tables are read: an interrupted merge may have left their range frozen.
-        let thawing = frozen::run(status.store.clone(), coordinator.clone(), overview.clone(), self.stop());
-        self.spawn("frozen-ranges", thawing);
+        self.unblock_ranges(status, &coordinator);
         unless(failure(&self.engines, &status.store, peers.network()), prepare_sql(&node)).await??;
         let finishing = repair::lost_quorum::finish(&self.env, &self.engines.log, &coordinator);
         unless(failure(&self.engines, &status.store, peers.network()), finishing).await??;
@@ -688,6 +686,18 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         self.join_service
             .set_open(coordinator.clone(), overview.clone(), move || joined.set_sole_gateway(false));
         Ok(Sql { coordinator, node, memory, ranges })
+    }
+
+    /// Starts the tasks without which a range may never serve. The start cannot wait with them, because it reads the
+    /// system tables: their range may be frozen, lack the vote that an old replica holds up, or have a dead leader.
+    fn unblock_ranges(&mut self, status: &RangeStatuses, coordinator: &Arc<txn::Coordinator>) {
+        let (RangeStatuses { peers, store, overview }, stop) = (status, self.stop());
+        self.spawn(
+            "frozen-ranges",
+            frozen::run(store.clone(), coordinator.clone(), overview.clone(), stop.clone()),
+        );
+        self.spawn("removed-replicas", replica_gc::run(store.clone(), peers.clone(), stop.clone()));
+        self.spawn("lost-nodes", replication::mind_losses(store.clone(), peers.network().clone(), stop));
     }
 
     /// Agrees to a newer cluster version, now that this binary has started.
@@ -865,7 +875,6 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             "outage-log",
             outage_log::run(peers.clone(), store.clone(), overview.clone(), node.clone(), stop.clone()),
         );
-        self.spawn("lost-nodes", replication::mind_losses(store.clone(), network.clone(), stop.clone()));
         let replicating = replication::run(store.clone(), network.clone(), overview.clone(), stop.clone());
         self.spawn("replicas", replicating);
         let splitting = splitter::run(
@@ -885,7 +894,6 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         };
         self.spawn("balancer", balancer.run(stop.clone()));
         self.spawn("checks", repair.clone().run(self.config.check_interval, stop.clone()));
-        self.spawn("removed-replicas", replica_gc::run(store.clone(), peers.clone(), stop.clone()));
         self.spawn("older-deadlocks", deadlocks::run(peers, waits, stop));
         let (sessions, stop_accepting) = (listen::Connections::default(), CancellationToken::new());
         let accepting =

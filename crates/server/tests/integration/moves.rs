@@ -39,7 +39,10 @@ async fn transfers_to_a_quarantined_voter_do_not_keep_it_from_being_removed() {
     until("the voters change", async || {
         if !leader[0].lost_log(range.id).is_empty() {
             let why = mover.execute(&step).await.expect_err("the target takes no part");
-            assert!(!why.ends_with("does not keep up with the log"), "it has waited with the claim: {why}");
+            assert!(
+                why.ends_with("must be rebuilt first") || leader[0].lost_log(range.id).is_empty(),
+                "{why}"
+            );
         }
         led_range(&nodes).is_some_and(|(_, now)| now.generation > range.generation)
     })

@@ -61,6 +61,7 @@ async fn a_start_ends_an_interrupted_merge_of_the_range_with_the_catalog() {
         let mut ranges = store.led_ranges().expect("ranges");
         ranges.sort_by_key(|range| range.span.start.clone());
         let [left, right, ..] = &ranges[..] else { return false };
+        assert!(right.span.contains(catalog::keys::catalog_version().as_bytes()));
         store.merge(left.clone(), right.clone(), &lose_power).await.expect_err("it is not confirmed");
         disks.borrow().is_some()
     })
