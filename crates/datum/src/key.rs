@@ -101,7 +101,7 @@ fn encode_body(datum: &Datum, out: &mut Vec<u8>) -> Result<()> {
         Datum::Bytea(b) => enc::put_bytes(out, b),
         Datum::Packed(ty, bytes) => enc::put_bytes(out, ty.key(bytes)),
         Datum::TimeTz(time, zone) => {
-            enc::put_i64(out, time + i64::from(*zone) * 1_000_000);
+            enc::put_i64(out, time.wrapping_add(i64::from(*zone) * 1_000_000));
             enc::put_u32(out, (*zone as u32) ^ (1 << 31));
         }
         Datum::Interval(i) => out.extend_from_slice(&((i.span() as u128) ^ (1 << 127)).to_be_bytes()),

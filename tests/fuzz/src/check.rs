@@ -9,6 +9,9 @@ const BYTES_MAX: usize = 1 << 16;
 const INTERNAL_IN_POSTGRESQL: &[&str] = &[
     "unsupported jsonb version number",
     "unsupported jsonpath version number",
+    "unsupported ltree version number",
+    "unsupported lquery version number",
+    "unsupported ltxtquery version number",
     "unrecognized pgoutput option",
 ];
 

@@ -338,15 +338,11 @@ fn pad(s: &str, len: i32, fill: &str, at_left: bool) -> Result<SmolStr> {
     if have >= len || fill.is_empty() {
         return Ok(SmolStr::new(&s[..offset(s, len)]));
     }
-    let filling = fill.chars().cycle().take(len - have);
-    let mut out = String::with_capacity(s.len() + len - have);
-    if at_left {
-        out.extend(filling);
-        out.push_str(s);
-    } else {
-        out.push_str(s);
-        out.extend(filling);
-    }
+    let (missing, in_fill) = (len - have, count(fill) as usize);
+    let mut out = fill.repeat(missing / in_fill);
+    out.reserve_exact(fill.len() + s.len());
+    out.push_str(&fill[..offset(fill, missing % in_fill)]);
+    out.insert_str(if at_left { out.len() } else { 0 }, s);
     Ok(SmolStr::from(out))
 }
 
@@ -782,5 +778,18 @@ fn number(s: &str) -> Result<Option<(usize, &str)>> {
     match s[..end].parse::<i32>() {
         Ok(n) => Ok(Some((n as usize, &s[end..]))),
         Err(_) => Err(Error::new(sqlstate::NUMERIC_VALUE_OUT_OF_RANGE, "number is out of range")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::pad;
+
+    #[test]
+    fn padding_repeats_its_fill_and_cuts_it_between_characters() {
+        assert_eq!(pad("hé", 7, "äb", true).unwrap(), "äbäbähé");
+        assert_eq!(pad("hé", 7, "äb", false).unwrap(), "héäbäbä");
+        assert_eq!(pad("hé", 3, "äb", false).unwrap(), "héä");
+        assert_eq!(pad("hé", 4, "äb", true).unwrap(), "äbhé");
     }
 }
