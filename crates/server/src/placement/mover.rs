@@ -19,6 +19,17 @@ const BEGINS_WITHIN: Duration = Duration::from_secs(1);
 /// How long a node may need to confirm a step of a merge, with the flush of its data. Requests may wait this long.
 pub(super) const CONFIRMED_WITHIN: Duration = Duration::from_secs(2);
 
+/// The end of the error of a transfer that its target has not won.
+const ELECTED_INSTEAD: &str = "was elected instead";
+/// The same if the range has elected its old leaseholder again.
+const NOT_TAKEN_OVER: &str = "has not taken over";
+
+/// Whether a move that has failed with this error has left its range without a leaseholder until an election. Errors
+/// come from other nodes as text.
+pub(super) fn has_cost_an_election(error: &str) -> bool {
+    error.ends_with(ELECTED_INSTEAD) || error.ends_with(NOT_TAKEN_OVER)
+}
+
 /// Moves replicas and leaderships of ranges that this node leads, and merges them. Cheap to clone.
 #[derive(Clone)]
 pub struct Mover {
@@ -68,7 +79,7 @@ impl Mover {
                 // Only here is the new leaseholder the result. Other moves go on with whichever node is elected, or
                 // are refused by a node that does not lead.
                 match self.ranges.store.leaseholder(step.range) {
-                    Some(other) if other != to => Err(format!("node {} was elected instead", other.0)),
+                    Some(other) if other != to => Err(format!("node {} {ELECTED_INSTEAD}", other.0)),
                     _ => Ok(()),
                 }
             }
@@ -188,7 +199,7 @@ impl Mover {
             .await
             .map_err(|_| "no other leaseholder yet".to_owned())?;
         match self.ranges.store.is_leading(step.range) {
-            true => Err(format!("node {} has not taken over", to.0)),
+            true => Err(format!("node {} {NOT_TAKEN_OVER}", to.0)),
             false => Ok(()),
         }
     }

@@ -27,7 +27,7 @@ pub(super) const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
 /// A new leaseholder counts requests anew. Until then, what the previous one has counted is valid.
 const LOAD_KNOWN_AFTER: Duration = Duration::from_secs(20);
 /// The leadership of a busy range, of one in a group, or of one that has moved for a join does not move again before this time has passed.
-const LED_AT_LEAST: Duration = Duration::from_secs(60);
+pub(super) const LED_AT_LEAST: Duration = Duration::from_secs(60);
 
 /// What the nodes have reported.
 #[derive(Default)]

@@ -24,6 +24,8 @@ pub(super) struct Draft<'v> {
     pub free: BTreeSet<RangeId>,
     /// Ranges with a home that have no move, and a voter on a silent node. Only their leadership may move.
     pub degraded: BTreeSet<RangeId>,
+    /// Ranges that are to come together for a join. It would undo a move of theirs for the sizes of nodes.
+    pub joining: BTreeSet<RangeId>,
     /// The size of all replicas of a node.
     stored: BTreeMap<NodeId, u64>,
     /// The cores that the process of a node uses.
@@ -60,6 +62,7 @@ impl<'v> Draft<'v> {
             capacity: view.capacity(),
             free,
             degraded,
+            joining: BTreeSet::new(),
             stored,
             used: view.nodes.iter().map(|(id, node)| (*id, node.usage.used)).collect(),
             arriving: BTreeMap::new(),

@@ -31,6 +31,7 @@ impl Draft<'_> {
             let Some(host) = groups.first().and_then(|id| self.ranges.get(id)).cloned() else { continue };
             let mut places: BTreeMap<(NodeId, BTreeSet<NodeId>), Vec<RangeId>> = BTreeMap::new();
             let mut coming = Vec::new();
+            self.joining.extend(groups.iter().filter(|id| !view.stays_for_joins(**id)));
             for &id in groups {
                 let Some(range) = self.ranges.get(&id) else { continue };
                 let Some(change) =

@@ -91,11 +91,12 @@ impl Draft<'_> {
         }
         pairs.sort_by_key(|(more, from, to)| (Reverse(*more), *from, *to));
         pairs.into_iter().find_map(|(more, from, to)| {
-            let fits = |(_, range): &(RangeId, &RangeView)| {
+            let fits = |(id, range): &(RangeId, &RangeView)| {
                 // Beside other moves, only those that no later one will have to correct.
                 let half = weight(range) / 2;
                 let is_clear = self.stored(from) >= average + half && self.stored(to) + half <= average;
                 weight(range) + slack < more
+                    && !self.joining.contains(id)
                     && (is_clear || !self.is_moving())
                     && !((range.is_busy() || range.group.is_some()) && range.leader == from)
                     && (self.can_move(range, from, to) || self.can_move_non_voter(range, from, to))

@@ -130,6 +130,24 @@ fn without_rebalancing_only_groups_on_the_same_nodes_join() {
 }
 
 #[test]
+fn replicas_that_have_come_for_a_join_do_not_move_back_for_sizes_while_the_leadership_cannot_follow() {
+    let mut planner = Planner::new(&[1, 2]);
+    let empty = planner.view.nodes[&NodeId(3)].clone();
+    planner.view.nodes.insert(NodeId(4), empty);
+    planner.view.nodes.get_mut(&NodeId(1)).unwrap().leaving = true;
+    let mut moves = |ties: &[(u64, u64, f64)]| {
+        planner.advise(ties);
+        let mut draft = Draft::new(&planner.view);
+        draft.free.remove(&RangeId(1));
+        draft.join_raft_groups(&planner.view, true);
+        draft.even_out_sizes();
+        draft.moves.iter().map(|step| step.reason).collect::<Vec<_>>()
+    };
+    assert!(moves(&[]).contains(&Reason::Size));
+    assert_eq!(moves(&[(2, 3, 50.0)]), []);
+}
+
+#[test]
 fn ranges_with_clients_at_different_nodes_stay_apart() {
     let mut planner = Planner::new(&[2, 3, 1]);
     for id in [2, 3].map(RangeId) {
