@@ -239,3 +239,42 @@ impl Bootstrap {
         Some(JoinOutcome { identity, nodes: (2..).zip(others).map(entry).collect(), version })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use base::env::{Listener, Net, Stream};
+    use proto::BoxFuture;
+
+    use super::*;
+
+    /// A network in which each connection is refused after this time.
+    struct Far(Duration);
+
+    impl Net for Far {
+        fn listen<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+            Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+        }
+
+        fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+            Box::pin(async {
+                tokio::time::sleep(self.0).await;
+                Err(io::Error::other("the far node has answered"))
+            })
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_without_a_region_waits_for_the_answers_of_a_far_cluster() {
+        let join =
+            Question::JoinWith { addr: "new:1".into(), oldest: Version::OLDEST, newest: Version::NEWEST };
+        // A connection with TLS, and then also a transaction, at 300 ms for each round trip.
+        for (question, millis) in [(Question::Meet, 1200), (join, 5000)] {
+            let env = base::env::os::env().with_net(Arc::new(Far(Duration::from_millis(millis))));
+            let founder = Bootstrap::new(&env, "new:1".into(), Version::NEWEST);
+            let Err(error) = founder.ask(&env, "far:1", question).await else { panic!("it has connected") };
+            assert!(error.to_string().contains("the far node has answered"), "{error}");
+        }
+    }
+}

@@ -1,4 +1,4 @@
-//! The start of a node whose disk fails, whose system tables are frozen, or whose cluster is far away.
+//! The start of a node whose disk fails, or whose system tables are frozen.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -7,7 +7,6 @@ use std::time::Duration;
 use proto::{MergeRequest, Request};
 use storage::fault::{Call, FaultEngine};
 use storage::{Engines, Error, MemEngine};
-use tokio::net::{TcpListener, TcpStream};
 
 use crate::support::{SOON, TestNode, until};
 
@@ -70,28 +69,4 @@ async fn a_start_ends_an_interrupted_merge_of_the_range_with_the_catalog() {
     let (data, log) = disks.take().expect("copies");
     let test = tokio::time::timeout(SOON, TestNode::start_on(data, log, |_| ())).await.expect("it starts");
     test.connect().await.0.batch_execute("CREATE TABLE t ()").await.expect("the catalog is served");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_without_a_region_joins_a_cluster_whose_answers_take_over_a_second() {
-    let first = TestNode::start(Duration::from_secs(10)).await;
-    let relay = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let (join, member) = (relay.local_addr().expect("an address").to_string(), first.node.rpc_addr.clone());
-    tokio::spawn(async move {
-        while let Ok((mut caller, _)) = relay.accept().await {
-            let mut callee = TcpStream::connect(&member).await.expect("a connection");
-            tokio::spawn(async move {
-                // As long as four round trips between continents.
-                tokio::time::sleep(Duration::from_millis(1200)).await;
-                drop(tokio::io::copy_bidirectional(&mut caller, &mut callee).await);
-            });
-        }
-    });
-
-    let (data, log) = MemEngine::pair();
-    let joining = TestNode::start_on(data, log, |config| {
-        (config.bootstrap_expect, config.join) = (None, vec![join]);
-    });
-    let second = tokio::time::timeout(SOON, joining).await.expect("it joins");
-    assert_eq!(second.node.id(), base::NodeId(2));
 }
