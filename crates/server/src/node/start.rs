@@ -688,8 +688,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         Ok(Sql { coordinator, node, memory, ranges })
     }
 
-    /// Starts the tasks without which a range may never serve. The start cannot wait with them, because it reads the
-    /// system tables: their range may be frozen, lack the vote that an old replica holds up, or have a dead leader.
+    /// Starts the tasks without which a range may never serve. They must run before the system tables are read,
+    /// whose range may be frozen, lack a vote that an old replica holds up, or have a dead leader.
     fn unblock_ranges(&mut self, status: &RangeStatuses, coordinator: &Arc<txn::Coordinator>) {
         let (RangeStatuses { peers, store, overview }, stop) = (status, self.stop());
         self.spawn(

@@ -24,7 +24,7 @@ pub(super) struct Draft<'v> {
     pub free: BTreeSet<RangeId>,
     /// Ranges with a home that have no move, and a voter on a silent node. Only their leadership may move.
     pub degraded: BTreeSet<RangeId>,
-    /// Ranges that are to come together for a join. It would undo a move of theirs for the sizes of nodes.
+    /// Ranges that are to come together for a join. They do not move for sizes, because the join would move them back.
     pub joining: BTreeSet<RangeId>,
     /// The size of all replicas of a node.
     stored: BTreeMap<NodeId, u64>,
