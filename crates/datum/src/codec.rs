@@ -322,14 +322,6 @@ fn measure_long_entry(entry: &[u8]) -> Decoded<(u64, usize)> {
     Ok((header, entry.len() - rest.len()))
 }
 
-/// A time of day with its zone. Fails if the zone is out of range.
-pub(crate) fn timetz(time: i64, zone: i32) -> Decoded<Datum> {
-    match zone.unsigned_abs() < 16 * 3600 {
-        true => Ok(Datum::TimeTz(time, zone)),
-        false => Err(DecodeError("time zone out of range")),
-    }
-}
-
 /// Reads the body of an entry as a value of the type.
 #[inline]
 pub fn take_body(input: &mut &[u8], kind: u64, ty: Type, depth: usize) -> Decoded<Datum> {
@@ -357,7 +349,8 @@ pub fn take_body(input: &mut &[u8], kind: u64, ty: Type, depth: usize) -> Decode
                 Type::Interval => {
                     Datum::Interval(Interval { micros: low, days: high as i32, months: (high >> 32) as i32 })
                 }
-                Type::TimeTz => timetz(low, high as i32)?,
+                // Input refuses zones of 16 hours or more, but `AT TIME ZONE` and the session's zone give them.
+                Type::TimeTz => Datum::TimeTz(low, high as i32),
                 _ => return Err(mismatch()),
             })
         }

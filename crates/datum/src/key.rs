@@ -26,7 +26,6 @@ use num_traits::Signed;
 use smol_str::SmolStr;
 
 use crate::builtin::Order;
-use crate::codec::timetz;
 use crate::error::{Error, Result, sqlstate};
 use crate::value::Array;
 use crate::{Datum, Interval, Jsonb, Numeric, Type};
@@ -291,7 +290,7 @@ fn decode_body(input: &mut &[u8], ty: Type, desc: bool) -> Decoded<Datum> {
         Type::TimeTz => {
             let moment = i64_of(fixed(input, desc)?);
             let zone = i32_of(fixed(input, desc)?);
-            timetz(moment.wrapping_sub(i64::from(zone) * 1_000_000), zone)?
+            Datum::TimeTz(moment.wrapping_sub(i64::from(zone) * 1_000_000), zone)
         }
         Type::Float4 => Datum::Float4(enc::take_f64(&mut &fixed::<8>(input, desc)?[..])? as f32),
         Type::Float8 => Datum::Float8(enc::take_f64(&mut &fixed::<8>(input, desc)?[..])?),

@@ -506,7 +506,8 @@ fn hash_f64<H: Hasher>(f: f64, state: &mut H) {
 
 /// timetz: by the moment in UTC, then by zone.
 fn compare_timetz(a: i64, za: i32, b: i64, zb: i32) -> Ordering {
-    let moment = |t: i64, zone: i32| t.wrapping_add(i64::from(zone) * 1_000_000);
+    // The bound of a window's frame can have any time.
+    let moment = |t: i64, zone: i32| i128::from(t) + i128::from(zone) * 1_000_000;
     moment(a, za).cmp(&moment(b, zb)).then(za.cmp(&zb))
 }
 

@@ -45,3 +45,12 @@ SELECT '\102'::"char", '\000'::"char" = '', '\18'::"char";
 SELECT '2147483647 years 1 decade'::interval;
 SELECT '178956971 years'::interval;
 SELECT '[]'::jsonb #- '{name}';
+-- A timetz can get a zone that its input refuses. A row and an index hold it all the same.
+CREATE TABLE far_zones (id int PRIMARY KEY, t timetz UNIQUE);
+INSERT INTO far_zones VALUES (1, timetz '12:00+00' AT TIME ZONE interval '20 hours');
+SET TIME ZONE '<-100>+100';
+INSERT INTO far_zones VALUES (2, '12:00');
+RESET TIME ZONE;
+SELECT id, t, extract(timezone FROM t), t AT TIME ZONE 'UTC' FROM far_zones ORDER BY id;
+SELECT t FROM far_zones WHERE t > '00:00+15' ORDER BY t;
+SELECT (timetz '12:00-15' AT TIME ZONE interval '596523:14:07') IS NOT NULL;

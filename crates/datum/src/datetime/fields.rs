@@ -194,7 +194,7 @@ pub fn extract_timetz(name: &str, time: i64, west: i32) -> Result<Option<Numeric
     }
     let mut civil = Civil::default();
     civil.set_time(time);
-    zone_field(field, -west)
+    zone_field(field, west.saturating_neg())
         .or_else(|| civil_time_field(field, &civil))
         .map(Some)
         .ok_or_else(|| not_supported(&name, ty))

@@ -109,7 +109,7 @@ pub fn write_time(time: i64, out: &mut Vec<u8>) {
 /// Appends a time of day and its zone, given in seconds west of UTC.
 pub fn write_timetz(time: i64, west: i32, out: &mut Vec<u8>) {
     write_time(time, out);
-    write_offset(-west, out);
+    write_offset(west.saturating_neg(), out);
 }
 
 fn write_infinite(ts: i64, out: &mut Vec<u8>) -> bool {

@@ -247,7 +247,7 @@ fn shift(zone: Interval, t: i64, sign: i64) -> Result<i64> {
 
 /// The same moment of the day in a zone so many seconds west of UTC.
 fn turn((t, zone): (i64, i32), west: i32) -> Datum {
-    Datum::TimeTz((t + i64::from(zone - west) * 1_000_000).rem_euclid(DAY), west)
+    Datum::TimeTz((t + (i64::from(zone) - i64::from(west)) * 1_000_000).rem_euclid(DAY), west)
 }
 
 /// make_interval with fewer than its seven arguments: the others are 0.

@@ -138,7 +138,7 @@ pub(super) fn needs_zone(from: Type, to: Type) -> Error {
 /// A date or time as an item, with the offset that it has in the session's zone.
 pub(super) fn moment(value: Datum, settings: &FormatSettings) -> Item<'static> {
     let east = match &value {
-        Datum::TimeTz(_, west) => Some(-*west),
+        Datum::TimeTz(_, west) => Some(west.saturating_neg()),
         Datum::TimestampTz(i64::MIN | i64::MAX) => None,
         Datum::TimestampTz(utc) => Some(settings.timezone.offset_at(*utc)),
         _ => None,
