@@ -61,18 +61,13 @@ struct State {
     round_trip: Duration,
 }
 
+#[derive(Default)]
 struct Lease {
     value: Option<Bytes>,
     since: Timestamp,
     until: Timestamp,
     /// The clock's steps forward before the request that brought this lease.
     steps_forward: u32,
-}
-
-impl Default for Lease {
-    fn default() -> Lease {
-        Lease { value: None, since: Timestamp::ZERO, until: Timestamp::ZERO, steps_forward: 0 }
-    }
 }
 
 impl Lease {

@@ -6,7 +6,7 @@ use proto::RangeDescriptor;
 use server::placement::mover::Mover;
 use server::placement::plan::{Change, Move, Reason};
 
-use crate::support::{TestNode, add_node, until};
+use crate::support::{TestNode, three_nodes, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transfer_fails_if_another_node_than_its_target_is_elected() {
@@ -51,10 +51,7 @@ async fn transfers_to_a_quarantined_voter_do_not_keep_it_from_being_removed() {
 
 /// Three nodes that vote in one range.
 async fn three_voters() -> Vec<TestNode> {
-    let mut nodes = Vec::new();
-    for _ in 0..3 {
-        add_node(&mut nodes, Duration::ZERO).await;
-    }
+    let nodes = three_nodes(Duration::ZERO).await;
     until("the range has three voters", async || {
         led_range(&nodes).is_some_and(|(_, range)| replica::Members::of(&range).voters.len() == 3)
     })

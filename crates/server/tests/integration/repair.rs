@@ -12,14 +12,11 @@ use storage::keys::{RangeState, range_state_key};
 use storage::{Engine as _, Engines, MemEngine, Space, WriteBatch};
 use tokio_postgres::Client;
 
-use crate::support::{SOON, TestNode, add_node, until};
+use crate::support::{SOON, TestNode, add_node, join, three_nodes, until};
 
 /// Three nodes with one range, which the first one leads, and a client of the first one.
 async fn three(check_interval: Duration) -> (Vec<TestNode>, Client) {
-    let mut nodes: Vec<TestNode> = Vec::new();
-    for _ in 0..3 {
-        add_node(&mut nodes, check_interval).await;
-    }
+    let nodes = three_nodes(check_interval).await;
     let (client, _) = nodes[0].connect().await;
     let table =
         "CREATE TABLE t (name text PRIMARY KEY, n int UNIQUE, m int); INSERT INTO t VALUES ('secret', 1, 1)";
@@ -166,8 +163,7 @@ async fn a_quarantined_replica_without_a_vote_is_deleted_although_its_node_canno
         let firewall = Firewall { net: env.net().clone(), closed: nodes[0].node.rpc_addr.clone() };
         let engines = Engines { data: Arc::new(data.clone()), log: Arc::new(log.clone()) };
         let starting = crate::support::start(env.with_net(Arc::new(firewall)), engines, |config| {
-            (config.bootstrap_expect, config.join) = (None, vec![nodes[1].node.rpc_addr.clone()]);
-            config.max_offset = Duration::from_millis(250);
+            join(config, &nodes[1..2]);
         });
         let (node, temp) = tokio::time::timeout(SOON, starting).await.expect("it starts");
         (node.unwrap(), temp)

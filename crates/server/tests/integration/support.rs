@@ -132,13 +132,28 @@ pub async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
 /// Starts a cluster, or adds a node to it.
 pub async fn add_node(nodes: &mut Vec<TestNode>, check_interval: Duration) {
     let (data, log) = MemEngine::pair();
-    let join: Vec<String> = nodes.iter().map(|node| node.node.rpc_addr.clone()).collect();
     let adjust = |config: &mut Config| {
-        config.bootstrap_expect = join.is_empty().then_some(1);
-        (config.join, config.check_interval) = (join, check_interval);
-        config.max_offset = Duration::from_millis(250);
+        join(config, nodes);
+        config.check_interval = check_interval;
     };
-    nodes.push(TestNode::start_on(data, log, adjust).await);
+    let added = TestNode::start_on(data, log, adjust).await;
+    nodes.push(added);
+}
+
+/// A cluster of three nodes. Its range may not have all its replicas yet.
+pub async fn three_nodes(check_interval: Duration) -> Vec<TestNode> {
+    let mut nodes = Vec::new();
+    for _ in 0..3 {
+        add_node(&mut nodes, check_interval).await;
+    }
+    nodes
+}
+
+/// Lets a node join through these nodes, or found a cluster if there are none.
+pub fn join(config: &mut Config, nodes: &[TestNode]) {
+    config.bootstrap_expect = nodes.is_empty().then_some(1);
+    config.join = nodes.iter().map(|node| node.node.rpc_addr.clone()).collect();
+    config.max_offset = Duration::from_millis(250);
 }
 
 /// The SQLSTATE of an error that the server sent.
