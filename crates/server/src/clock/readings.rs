@@ -15,6 +15,9 @@ use crate::cluster::join_service::{Answer, Question};
 
 /// Enough for a new connection with TLS to a node that is 300 ms away.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// An answer does not count if the wall clock was set by more since the question. A smaller error changes no verdict
+/// on a clock that is right.
+const STEP_MAX: Duration = Duration::from_secs(1);
 
 /// The times of a node and of its machine, in nanoseconds since the Unix epoch. It is a message, and never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +63,7 @@ pub(super) fn is_majority(agreeing: usize, others: usize) -> bool {
 }
 
 pub(super) async fn ask(env: &Env, clock: &SteadyClock, me: Identity, addr: &str) -> Reply {
-    let began = clock.machine().monotonic();
+    let (wall_before, began) = (clock.machine().wall(), clock.machine().monotonic());
     let reading = match admin::ask(env, addr, Question::Clock, ANSWER_WITHIN).await {
         // The address may belong to this node by now, or to another cluster.
         Ok(Answer::Clock(Some(from), _)) if from.cluster != me.cluster || from.node == me.node => {
@@ -73,6 +76,10 @@ pub(super) async fn ask(env: &Env, clock: &SteadyClock, me: Identity, addr: &str
     // Counted back from the answer, because the wall clock may have been set since the question.
     let answered = clock.machine().wall();
     let asked = answered.saturating_sub(clock.machine().monotonic().saturating_sub(began).as_nanos() as u64);
+    // The clock may have been set because the machine was frozen. Then the answer is older than it seems.
+    if Duration::from_nanos(asked.abs_diff(wall_before)) > STEP_MAX {
+        return Reply::Silent;
+    }
     let offset = |there| Offset::measure(asked, there, answered);
     let Some((node, machine)) = offset(reading.node).zip(offset(reading.machine)) else {
         return Reply::Silent;
