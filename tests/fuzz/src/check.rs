@@ -63,6 +63,11 @@ fn is_unreadable_in_postgresql(written: &str, ty: Type) -> bool {
     match ty.innermost() {
         // The last timestamp, rounded up.
         Type::Timestamp | Type::TimestampTz => written.contains("294277-01-01 00:00:00"),
+        // A zone of 16 hours or more from `AT TIME ZONE`.
+        Type::TimeTz => written.split(['+', '-']).skip(1).any(|zone| {
+            let hours = zone.split(|c: char| !c.is_ascii_digit()).next();
+            hours.and_then(|hours| hours.parse::<u32>().ok()).is_some_and(|hours| hours >= 16)
+        }),
         // A negative radius from `circle(point, -1)`.
         Type::Builtin(Builtin::Circle) => written.contains("),-"),
         // The position 0 from the binary format.
