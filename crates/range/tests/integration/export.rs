@@ -163,6 +163,30 @@ async fn the_changed_keys_of_all_ranges_share_one_limit() {
 }
 
 #[tokio::test]
+async fn a_fast_consumer_does_not_cost_a_slower_one_its_changed_keys_when_memory_is_short() {
+    const BYTES_MAX: i64 = 200_000;
+    let node = Node::new(&[&name(5000)], 1024, BYTES_MAX as u64);
+    // This consumer asks for more than fits.
+    let mut hourly = node.later(SECOND);
+    let mut fast = node.later(3600 * SECOND);
+    node.increment(&mut hourly).await.unwrap();
+    let mut slow = fast;
+    for round in 1..=40 {
+        for first in [0, 5000].map(|range| range + round * 50) {
+            node.set(first..first + 50, "v").await;
+        }
+        node.later(10 * SECOND);
+        assert_eq!(node.increment(&mut fast).await, Ok((100, 100)));
+        assert_eq!(node.increment(&mut fast).await, Ok((0, 0)));
+        node.trim();
+        assert!(node.memory() <= BYTES_MAX * 3 / 4, "{} bytes", node.memory());
+        if round % 5 == 0 {
+            assert_eq!(node.increment(&mut slow).await, Ok((500, 500)), "round {round}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_scan_that_finds_nothing_answers_after_some_steps() {
     let node = Node::new(&[], 8, 1 << 20);
     let before = node.later(SECOND);
