@@ -163,20 +163,35 @@ def test_each_delete_of_a_large_one_has_its_own_old_row(session):
     assert [key for (key,) in rows(session, deleted) if key] == list(range(1, 1001))
 
 
-@pytest.mark.long
-def test_a_backlog_that_is_too_large_to_sort_comes_in_parts(single):
-    node = single("--memory-bytes", str(16 << 20))
+def windows_shortened_for_a_backlog(single, *flags, thresholds="", row_bytes=40_000, free_bytes=100 << 30):
+    """The backlog has 300 rows."""
+    env = {"HOLDFAST_TEST_THRESHOLDS": f"*=default{thresholds}", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}
+    node = single(*flags, env=env, disks=True)
+    node.disk.fill(free_bytes)
     with connect(node.url()) as session:
         session.execute("CREATE TABLE wide (i int PRIMARY KEY, v text)")
         session.execute("SELECT pg_create_logical_replication_slot('s', 'wal2json')")
         for first in range(0, 300, 10):
-            session.execute("INSERT INTO wide SELECT i, repeat('x', 40000) FROM generate_series(%s::int, %s::int) i", (first, first + 9))
+            session.execute("INSERT INTO wide SELECT i, repeat('x', %s) FROM generate_series(%s::int, %s::int) i", (row_bytes, first, first + 9))
         # The filter of the plugin keeps the result small.
         options = "'format-version', '2', 'actions', 'delete'"
         session.execute("DELETE FROM wide WHERE i IN (0, 299)")
         actions = [json.loads(data)["action"] for (data,) in rows(session, f"SELECT data FROM pg_logical_slot_get_changes('s', NULL, NULL, {options})")]
     assert "".join(actions) == "BC" * 30 + "BDDC"
-    assert node.metrics()["holdfast_stream_windows_shortened_total"] > 0
+    return node.metrics()["holdfast_stream_windows_shortened_total"]
+
+
+def test_a_backlog_that_is_too_large_to_sort_comes_in_parts(single):
+    assert windows_shortened_for_a_backlog(single, thresholds=f",streams.window_bytes={8 << 20}") > 0
+
+
+def test_a_backlog_that_could_fill_the_disk_comes_in_parts(single):
+    smallest_reserve = ["--memtable-bytes", str(16 << 20), "--compaction-threads", "2"]
+    assert windows_shortened_for_a_backlog(single, *smallest_reserve, row_bytes=160_000, free_bytes=300 << 20) > 0
+
+
+def test_a_node_with_little_memory_reads_a_backlog_in_one_window(single):
+    assert windows_shortened_for_a_backlog(single, "--memory-bytes", str(16 << 20)) == 0
 
 
 @pytest.mark.long

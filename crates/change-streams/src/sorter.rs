@@ -11,7 +11,7 @@ use crate::history::{History, to_sql};
 
 base::threshold! {
     /// The changes of a window beyond this size are sorted in temporary files.
-    MEMORY_BYTES: u64 = 16 << 20, Bytes "streams.sort_memory_bytes", drawn (8 << 10)..=(256 << 10);
+    pub(crate) MEMORY_BYTES: u64 = 16 << 20, Bytes "streams.sort_memory_bytes", drawn (8 << 10)..=(256 << 10);
     /// How much of the sorted changes of a window is read at once.
     CHUNK_BYTES: usize = 1 << 20, Bytes "streams.sort_chunk_bytes", drawn 64..=(4 << 10);
 }
@@ -27,7 +27,8 @@ pub(crate) struct Sorter {
 
 impl Sorter {
     pub fn new(history: &History) -> Sorter {
-        let buffer = history.node.coordinator.sort_buffer(&history.memory, MEMORY_BYTES.get());
+        let bytes_max = MEMORY_BYTES.get().min(history.node.memory.bytes_max() / 2);
+        let buffer = history.node.coordinator.sort_buffer(&history.memory, bytes_max);
         Sorter { buffer, chunk: VecDeque::new(), resume: Some(Key::MIN), bytes: 0 }
     }
 

@@ -4,7 +4,7 @@
 //! in two steps. The changes of descriptors say which tables are followed when (N4). Then their rows are exported.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use base::{Key, Timestamp, TxnId};
 use bytes::Bytes;
@@ -16,17 +16,19 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
-use txn::ExportedVersion;
+use txn::{ExportedVersion, TempRoom};
 
 use crate::epoch::{Epoch, Selection};
 use crate::history::History;
 use crate::planted::{self, Bug};
-use crate::sorter::Sorter;
+use crate::sorter::{self, Sorter};
 use crate::spans::{self, ExportedKeys};
 use crate::stages::Stages;
 
 /// A window that is too large is given up for one that is so many times shorter.
 const SHORTEN_BY: u64 = 4;
+/// The disk must have so many times the size of a window free. Its reserve counts as free, and a sort may merge files.
+const FREE_SPACE_FACTOR: u64 = 8;
 
 base::threshold! {
     /// A window of a stream ends early after this many commits of DDL.
@@ -85,7 +87,11 @@ pub(crate) struct Window {
     /// For [`Selection::note_load`].
     loads: Vec<(Timestamp, DescriptorId)>,
     sorter: Mutex<Sorter>,
-    bytes_max: u64,
+    /// Whether it has more than one cell.
+    is_divisible: bool,
+    room: TempRoom,
+    /// Only a large window asks for it, once.
+    free_bytes: OnceLock<u64>,
 }
 
 impl Frontier {
@@ -126,7 +132,7 @@ impl Frontier {
             self.cells_max = ((end.0 - self.lsn.0) / Lsn::CELL).div_ceil(SHORTEN_BY);
             history.metrics.windows_shortened.inc();
         };
-        if window.sorter.lock().bytes() < bytes_max(history) / SHORTEN_BY {
+        if window.fits(SHORTEN_BY) {
             self.cells_max = self.cells_max.saturating_mul(2);
         }
         for (commit_ts, table) in &window.loads {
@@ -146,8 +152,6 @@ impl Frontier {
     /// It stops early if the window is overfull.
     async fn read(&self, end: Lsn, history: &History) -> Result<(Window, Lsn)> {
         let (epochs, end, has_ddl) = self.epochs_until(end, history).await?;
-        // A single cell cannot be divided.
-        let bytes_max = if end > self.lsn.next_cell() { bytes_max(history) } else { u64::MAX };
         let mut window = Window {
             epochs,
             database: self.database,
@@ -156,7 +160,9 @@ impl Frontier {
             stages: BTreeMap::new(),
             loads: Vec::new(),
             sorter: Mutex::new(Sorter::new(history)),
-            bytes_max,
+            is_divisible: end > self.lsn.next_cell(),
+            room: history.node.coordinator.settings().temp_room.clone(),
+            free_bytes: OnceLock::new(),
         };
         let (after, upto) = (self.lsn.snapshot(), end.snapshot());
         if has_ddl {
@@ -234,11 +240,6 @@ impl Frontier {
     }
 }
 
-/// The indexes of temporary files stay in memory, so a small node sorts less.
-fn bytes_max(history: &History) -> u64 {
-    BYTES_MAX.get().min(history.node.memory.bytes_max() / 2)
-}
-
 fn differs_in_temporary_objects_only(old: &Snapshot, new: &Snapshot) -> bool {
     old.changes_to(new).iter().all(|change| {
         change.old.is_none_or(|form| old.is_temporary(form))
@@ -258,7 +259,15 @@ async fn together(all: Vec<BoxFuture<'_, Result<()>>>) -> Result<()> {
 
 impl Window {
     fn is_overfull(&self) -> bool {
-        self.sorter.lock().bytes() > self.bytes_max
+        self.is_divisible && !self.fits(1)
+    }
+
+    /// Whether a window of so many times its size may be sorted.
+    fn fits(&self, times: u64) -> bool {
+        let bytes = self.sorter.lock().bytes() * times;
+        let free_bytes = || *self.free_bytes.get_or_init(|| self.room.free_bytes());
+        bytes <= BYTES_MAX.get()
+            && (bytes <= sorter::MEMORY_BYTES.get() || bytes <= free_bytes() / FREE_SPACE_FACTOR)
     }
 
     /// The epoch of a commit timestamp.

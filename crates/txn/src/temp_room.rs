@@ -15,6 +15,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 #[derive(Clone)]
 pub struct TempRoom {
     is_there: Arc<dyn Fn() -> bool + Send + Sync>,
+    free_bytes: Arc<dyn Fn() -> Option<u64> + Send + Sync>,
     files: Arc<Semaphore>,
     is_encrypted: bool,
 }
@@ -39,7 +40,17 @@ impl TempRoom {
     /// Room for `files_max` open files. `is_there` is called before each new file.
     pub fn new(files_max: usize, is_there: impl Fn() -> bool + Send + Sync + 'static) -> TempRoom {
         let files = Arc::new(Semaphore::new(files_max.min(Semaphore::MAX_PERMITS)));
-        TempRoom { is_there: Arc::new(is_there), files, is_encrypted: false }
+        TempRoom { is_there: Arc::new(is_there), free_bytes: Arc::new(|| None), files, is_encrypted: false }
+    }
+
+    /// Says how to find the free space of the disk, if that is known.
+    pub fn measured_by(self, free_bytes: impl Fn() -> Option<u64> + Send + Sync + 'static) -> TempRoom {
+        TempRoom { free_bytes: Arc::new(free_bytes), ..self }
+    }
+
+    /// The free space of the disk, with its reserve. It is unlimited if it is not known.
+    pub fn free_bytes(&self) -> u64 {
+        (self.free_bytes)().unwrap_or(u64::MAX)
     }
 
     /// Says whether the files are encrypted.

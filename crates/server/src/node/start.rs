@@ -594,6 +594,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             }));
         }
         let (commits, disk) = (txn::Settings::default(), self.engines.log.clone());
+        let volume = disk.clone();
         let coordinator = txn::Coordinator::new(txn::Parts {
             sender: Arc::new(router.clone()),
             partition: Arc::new(router),
@@ -606,6 +607,10 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 spill_dir: Some(config.temp_dir.join("txn")),
                 temp_room: txn::TempRoom::new(config.descriptors.temporary_files, move || {
                     disk.health() == Health::Ok
+                })
+                .measured_by(move || {
+                    let stats = volume.stats();
+                    (stats.volume_bytes > 0).then_some(stats.volume_free_bytes)
                 })
                 .encrypted(config.encrypts_temp_files),
                 commit_deadline: commits.commit_deadline.min(config.commit_deadline_max),
