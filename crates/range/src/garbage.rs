@@ -113,9 +113,13 @@ impl GarbageTracker {
         GarbageStatus { descriptor, estimate: self.record.estimate, unswept_since: self.unswept_since }
     }
 
-    /// The range takes over the keys of another one.
+    /// The range takes over the keys of another one. It keeps the larger estimate, because both may be copies from
+    /// one split: their sum would double each time that a range leaves its Raft group and joins it again.
     pub(crate) fn absorb(&mut self, other: GarbageRecord) {
+        let own = self.record.estimate;
         self.note(other.estimate, other.swept);
+        self.record.estimate.versions = own.versions.max(other.estimate.versions);
+        self.record.estimate.bytes = own.bytes.max(other.estimate.bytes);
         self.record.swept = self.record.swept.min(other.swept);
         self.stored_bytes = None;
     }
@@ -209,6 +213,23 @@ impl Core {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_merge_with_the_child_of_a_split_does_not_double_the_estimate() {
+        let at = |wall| Timestamp::new(wall, 0);
+        let estimate = Garbage { versions: 10, bytes: 1000, oldest: at(3), newest: at(4) };
+        let mut child = GarbageRecord { estimate, swept: at(2) };
+        let mut parent = GarbageTracker {
+            record: child,
+            unswept_since: at(2),
+            stored_bytes: None,
+            recent: Garbage::default(),
+            recent_since: Timestamp::MAX,
+        };
+        child.estimate.join(Garbage::one(100, at(5)));
+        parent.absorb(child);
+        assert_eq!(parent.record, child);
+    }
 
     #[test]
     fn the_record_keeps_its_bytes() {
