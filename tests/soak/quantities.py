@@ -16,6 +16,9 @@ SETTLED, DISK_SETTLED = 15 * 60, 35 * 60
 TRANSACTION_BYTES = 700
 # Table files are cut at the size of a memtable, and those of backups at 16 MiB. On average they have more than half of that.
 TABLE_FILE_BYTES, BACKUP_FILE_BYTES = 2 * MIB, 8 * MIB
+# A sixteenth of this is for changed keys. TPC-C lists 3 kB for each transaction, so a minute at 150 a second fits.
+# With less, the backups and a slot that has fallen behind scan all tables again and again.
+QUERY_BYTES = 800 * MIB
 # A replica truncates its log at this size.
 REPLICA_LOG_BYTES = 16 * MIB
 
@@ -66,6 +69,10 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
     def counted(name: str) -> dict[str, Series]:
         return {"cluster": total([across_restarts(line) for line in each(name).values()])}
 
+    def memory(name: str) -> dict[str, Series]:
+        """In MiB, without the changed keys, which come and go with the leases."""
+        return {node: minus(line, series[node]["export_changed_keys_bytes"], 1 / MIB) for node, line in each(name, MIB).items()}
+
     def of_process(slack: float, share: float = 0.1) -> Level:
         return Level(slack, share, only=[SURVIVOR])
 
@@ -77,9 +84,10 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
             Quantity("Longest gap of writes at a node, s", {node: series["gap"][f"writes at {node}"] for node in NODES}),
         ],
         "Processes": [
-            Quantity("Resident memory, MiB", each("process_resident_memory_bytes", MIB), of_process(16)),
+            Quantity("Resident memory, MiB", memory("process_resident_memory_bytes"), of_process(16)),
             Quantity("Peak memory, MiB", each("peak_bytes", MIB), Ceiling(plan.memory_mib)),
-            Quantity("Heap without RocksDB, MiB", each("memory_heap_bytes", MIB), of_process(8)),
+            Quantity("Heap without RocksDB, MiB", memory("memory_heap_bytes"), of_process(8)),
+            Quantity("Changed keys, MiB", each("export_changed_keys_bytes", MIB), Ceiling(QUERY_BYTES / 16 / MIB + 1)),
             Quantity("Memory of statements, MiB", each("memory_reserved_bytes", MIB), of_process(4)),
             Quantity("File descriptors without table files", each("other_descriptors"), of_process(20)),
             Quantity("Threads", each("process_threads"), of_process(8)),
@@ -110,7 +118,8 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
         "Removal": [
             Quantity("Transaction records", summed("txn_records"), Level(500)),
             Quantity("Transaction records removed", counted("txn_records_collected_total"), Progress()),
-            Quantity("Undecided intents", summed("txn_undecided_intents"), Level(100)),
+            # Commits take longer as the checks of more rows fill the machine, so up to twice as many are under way.
+            Quantity("Undecided intents", summed("txn_undecided_intents"), Level(100, share=1)),
             Quantity("Old versions, MiB", summed("gc_garbage_bytes", MIB), Level(4)),
             Quantity("Versions removed", counted("gc_versions_total"), Progress()),
             Quantity("Expired rows removed", counted('row_ttl_rows_total{result="deleted"}'), Progress(after=300)),

@@ -15,6 +15,7 @@ from streams.sinks import Webhook, serving
 from .activities import Activities
 from .faults import Faults
 from .journal import Journal, Plan, read
+from .quantities import QUERY_BYTES
 from .records import HISTORY_BYTES
 from .verdict import judge
 
@@ -23,6 +24,7 @@ FLAGS = [
     # Large buffers would take hours to fill, and hide a leak meanwhile.
     f"--cache-bytes={16 << 20}",
     f"--memtable-bytes={4 << 20}",
+    f"--memory-bytes={QUERY_BYTES}",
     f"--history-bytes={HISTORY_BYTES}",
     "--data-key-lifetime=20min",
 ]

@@ -24,6 +24,7 @@ LEVELS = {
     "Resident memory, MiB": ("process_resident_memory_bytes", 200 * MIB, MIB / 2),
     "Peak memory, MiB": ("peak_bytes", 250 * MIB, 4 * MIB),
     "Heap without RocksDB, MiB": ("memory_heap_bytes", 40 * MIB, MIB / 5),
+    "Changed keys, MiB": ("export_changed_keys_bytes", 20 * MIB, MIB / 2),
     "Memory of statements, MiB": ("memory_reserved_bytes", 0, MIB / 10),
     "File descriptors without table files": ("other_descriptors", 80, 0.5),
     "Threads": ("process_threads", 30, 0.2),
