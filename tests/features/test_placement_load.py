@@ -30,6 +30,8 @@ def test_busy_ranges_that_divide_their_commits_are_merged(cluster):
     nodes = cluster(3, cores=0.3)
     with under_load(nodes, TRANSFERS):
         admin = nodes[0].connect(row_factory=dict_row)
+        # Otherwise the ranges share a Raft group, which also makes their commits whole.
+        admin.execute("SET CLUSTER SETTING kv.raft_groups.enabled = false")
         # These boundaries are like those that a split for reads leaves.
         admin.execute("ALTER TABLE bank.accounts SPLIT AT VALUES (300), (600)")
         admin.execute("ALTER TABLE bank.accounts UNSPLIT AT VALUES (300), (600)")
