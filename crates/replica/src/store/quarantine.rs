@@ -40,6 +40,15 @@ impl Store {
         self.0.quarantined.read().keys().copied().collect()
     }
 
+    /// Whether a replica in quarantine may have been a voter. One that returns as a learner and finds that it cannot
+    /// apply a merge was none, and no range has lost a copy with it.
+    pub fn has_quarantined_voter(&self) -> bool {
+        // After a loss of log, the descriptors on disk may be outdated.
+        let is_unknown = self.0.has_lost_log.load(Ordering::Acquire);
+        let may_vote = |known: &RangeDescriptor| known.replicas.is_empty() || known.has_voter(self.node());
+        self.0.quarantined.read().values().any(|known| is_unknown || may_vote(known))
+    }
+
     /// Quarantines every replica that has other voters: the data directory of this node is older than what other nodes
     /// remember of it. Replicas of ranges without other voters stay, because they are the only copy.
     ///

@@ -463,6 +463,7 @@ async fn replicas_that_cannot_apply_a_merge_do_not_become_voters() {
     drop(tokio::time::timeout(Duration::from_secs(5), store.change_voters(R1, &all)).await);
     assert_eq!(store.descriptors().unwrap()[0].voters().collect::<Vec<_>>(), [leader]);
     assert_eq!(cluster.store(other_than(leader)).quarantined(), [R1]);
+    assert!(!cluster.store(other_than(leader)).has_quarantined_voter());
     store.send(R1, commit(&["x"])).await.unwrap();
     cluster.network.shutdown().await;
 }

@@ -57,6 +57,7 @@ async fn a_replica_that_lost_acknowledged_log_is_rebuilt() {
     // It stays in quarantine after a restart.
     let old = reopen(&mut cluster, old.node(), |disks| *disks = disks.crashed(false)).await;
     assert_eq!(old.quarantined(), [R1]);
+    assert!(old.has_quarantined_voter());
     cluster.send(R1, commit(&["e"])).await;
 
     set_voters(&cluster, R1, &[leader.node(), third.node()]).await;

@@ -51,7 +51,7 @@ pub async fn run(store: Store, peers: Peers, stop: CancellationToken) {
     stop.run_until_cancelled(clearing).await;
 }
 
-/// A replica in quarantine keeps this node from being ready. That is worth calls which a third node must relay.
+/// A voter in quarantine keeps this node from being ready. That is worth calls which a third node must relay.
 fn nodes_to_ask(store: &Store, peers: &Peers) -> Vec<NodeId> {
     if store.quarantined().is_empty() { peers.live() } else { peers.others() }
 }

@@ -65,7 +65,7 @@ impl Readiness {
         }
         let state = State {
             clock_off_ms: network.is_clock_wrong().then(|| network.clock_ahead().unsigned_abs() / 1_000_000),
-            is_rebuilding: !self.store.quarantined().is_empty(),
+            is_rebuilding: self.store.has_quarantined_voter(),
             voters,
             running: network.running(),
             is_mutual: &|node| network.is_mutual(node),
