@@ -14,8 +14,6 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::ops::Bound;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::metrics::{Counter, Gauge, Registry};
@@ -30,9 +28,6 @@ const WINDOW_MIN: Duration = Duration::from_secs(60);
 const WINDOW_MAX: Duration = Duration::from_secs(3 * 3600);
 /// One trim frees about this much at most, because the writes of the range wait for it (A1).
 const TRIM_BYTES_MAX: u64 = 8 << 20;
-/// A shortage of memory counts for so long, which covers the trims of all ranges. Otherwise the first ones would lose
-/// all their keys in the end, and the others none.
-const SHORT_FOR: Duration = Duration::from_secs(1);
 /// The memory of an empty generation, and of an entry without its key.
 const GENERATION_BYTES: u64 = 448;
 const ENTRY_BYTES: u64 = 64;
@@ -55,8 +50,6 @@ base::threshold! {
 pub struct Exports {
     bytes_max: u64,
     bytes: Gauge,
-    /// The physical time until which memory counts as short.
-    short_until: Arc<AtomicU64>,
     pub(crate) scans: Counter,
     pub(crate) shortcuts: Counter,
     pub(crate) examined: Counter,
@@ -70,7 +63,6 @@ impl Exports {
         Exports {
             bytes_max,
             bytes: metrics.gauge("export_changed_keys_bytes", &[], "Memory of the lists of changed keys."),
-            short_until: Arc::default(),
             scans: pages("scan"),
             shortcuts: pages("shortcut"),
             examined: metrics.counter("export_keys_total", &[], "Keys that exports have looked at."),
@@ -81,11 +73,10 @@ impl Exports {
         self.bytes.get().unsigned_abs()
     }
 
-    fn is_short(&self, now: Timestamp) -> bool {
-        if self.used() > self.bytes_max / 2 {
-            self.short_until.store(now.add(SHORT_FOR).wall, Ordering::Relaxed);
-        }
-        now.wall < self.short_until.load(Ordering::Relaxed)
+    /// Whether trims should also free keys that an export may still need. Ask once for the trims of all ranges.
+    /// Otherwise the first ones would lose all their keys in the end, and the others none.
+    pub fn lacks_memory(&self) -> bool {
+        self.used() > self.bytes_max / 2
     }
 }
 
@@ -209,14 +200,13 @@ impl ChangedKeys {
     }
 
     /// Drops the keys that no export is expected to need. Call it every few seconds.
-    pub(crate) fn trim(&self, now: Timestamp) {
+    pub(crate) fn trim(&self, now: Timestamp, lacks_memory: bool) {
         let state = &mut *self.0.lock();
         state.demand.take_if(|demand| demand.until < now);
-        let is_short = state.node.is_short(now);
         let needed_above = match &state.demand {
             None => Timestamp::MAX,
             // Not all at once: a stream would then leave nothing for a backup, or for another stream that catches up.
-            Some(demand) if is_short => {
+            Some(demand) if lacks_memory => {
                 now.sub(demand.window).max(demand.last_after.min(state.end_of_oldest_quarter(now)))
             }
             Some(demand) => now.sub(demand.window),

@@ -316,9 +316,10 @@ impl Leaseholder {
         self.0.ts_cache.trim(upto);
     }
 
-    /// Frees the changed keys that no export is expected to need. Call it every few seconds.
-    pub fn trim_changed_keys(&self) {
-        self.0.changed_keys.trim(self.0.physical_now());
+    /// Frees the changed keys that no export is expected to need. Call it every few seconds, with the answer of
+    /// [`Exports::lacks_memory`](crate::Exports::lacks_memory).
+    pub fn trim_changed_keys(&self, lacks_memory: bool) {
+        self.0.changed_keys.trim(self.0.physical_now(), lacks_memory);
     }
 
     /// Closes `closed_ts`: no write at or below it is accepted from now on. When this returns, every effect at or

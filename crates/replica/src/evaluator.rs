@@ -38,7 +38,7 @@ pub trait Evaluator: Send + Sync + 'static {
     fn trim_ts_cache(&self, _upto: Timestamp) {}
 
     /// See [`Leaseholder::trim_changed_keys`].
-    fn trim_changed_keys(&self) {}
+    fn trim_changed_keys(&self, _lacks_memory: bool) {}
 
     /// See [`Leaseholder::set_unwritten_since`].
     fn set_unwritten_since(&self, _bound: Timestamp) {}
@@ -145,6 +145,11 @@ pub trait Evaluators: Send + Sync + 'static {
         Arc::default()
     }
 
+    /// See [`range::Exports::lacks_memory`].
+    fn exports_lack_memory(&self) -> bool {
+        false
+    }
+
     /// Where the replicas note their terms for exports.
     fn roster(&self) -> Option<Arc<Roster>> {
         None
@@ -222,6 +227,10 @@ impl Evaluators for Ranges {
         self.settings.grants_due.clone()
     }
 
+    fn exports_lack_memory(&self) -> bool {
+        self.settings.exports.lacks_memory()
+    }
+
     fn roster(&self) -> Option<Arc<Roster>> {
         Some(self.settings.roster.clone())
     }
@@ -252,8 +261,8 @@ impl Evaluator for Leaseholder {
         Leaseholder::trim_ts_cache(self, upto);
     }
 
-    fn trim_changed_keys(&self) {
-        Leaseholder::trim_changed_keys(self);
+    fn trim_changed_keys(&self, lacks_memory: bool) {
+        Leaseholder::trim_changed_keys(self, lacks_memory);
     }
 
     fn set_unwritten_since(&self, bound: Timestamp) {

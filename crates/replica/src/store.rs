@@ -933,9 +933,10 @@ impl Inner {
             beating.trimmed = Some(Instant::now());
             self.replicas.read().values().for_each(|replica| replica.last_write.date(&self.shared.clock));
             let upto = Timestamp::new(self.shared.clock.physical(), 0).sub(TS_CACHE_RETENTION);
+            let lacks_memory = self.shared.evaluators.exports_lack_memory();
             for replica in &led {
                 replica.trim_ts_cache(upto);
-                replica.trim_changed_keys();
+                replica.trim_changed_keys(lacks_memory);
             }
         }
         let mut due: Vec<_> = led.into_iter().filter_map(|r| r.due().map(|due| (due, r))).collect();

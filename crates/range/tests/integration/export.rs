@@ -21,6 +21,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 struct Node {
     w: World,
+    exports: Exports,
     metrics: Registry,
 }
 
@@ -37,7 +38,8 @@ impl Node {
     fn new(splits: &[&str], slice_keys: usize, bytes_max: u64) -> Node {
         let metrics = Registry::default();
         let (admission, exports) = (Admission::unpaced(slice_keys), Exports::new(bytes_max, &metrics));
-        let node = Node { w: world_with(splits, Settings { admission, exports, ..settings() }), metrics };
+        let w = world_with(splits, Settings { admission, exports: exports.clone(), ..settings() });
+        let node = Node { w, exports, metrics };
         node.later(SECOND);
         node
     }
@@ -56,8 +58,9 @@ impl Node {
     }
 
     fn trim(&self) {
+        let lacks_memory = self.exports.lacks_memory();
         for range in self.w.kv.descriptors() {
-            self.w.kv.range(&range.span.start).trim_changed_keys();
+            self.w.kv.range(&range.span.start).trim_changed_keys(lacks_memory);
         }
     }
 

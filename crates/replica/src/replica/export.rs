@@ -47,9 +47,9 @@ impl Replica {
     }
 
     /// Frees the changed keys that no export needs, if this replica leads.
-    pub(crate) fn trim_changed_keys(&self) {
+    pub(crate) fn trim_changed_keys(&self, lacks_memory: bool) {
         if let Some(incarnation) = self.incarnation() {
-            incarnation.evaluator.trim_changed_keys();
+            incarnation.evaluator.trim_changed_keys(lacks_memory);
         }
     }
 }
