@@ -11,7 +11,7 @@ use crate::history::{History, to_sql};
 
 base::threshold! {
     /// The changes of a window beyond this size are sorted in temporary files.
-    pub(crate) MEMORY_BYTES: u64 = 16 << 20, Bytes "streams.sort_memory_bytes", drawn (8 << 10)..=(256 << 10);
+    MEMORY_BYTES: u64 = 16 << 20, Bytes "streams.sort_memory_bytes", drawn (8 << 10)..=(256 << 10);
     /// How much of the sorted changes of a window is read at once.
     CHUNK_BYTES: usize = 1 << 20, Bytes "streams.sort_chunk_bytes", drawn 64..=(4 << 10);
 }
@@ -23,13 +23,14 @@ pub(crate) struct Sorter {
     /// Where the next chunk begins, if there is one.
     resume: Option<Key>,
     bytes: u64,
+    memory_bytes: u64,
 }
 
 impl Sorter {
     pub fn new(history: &History) -> Sorter {
-        let bytes_max = MEMORY_BYTES.get().min(history.node.memory.bytes_max() / 2);
-        let buffer = history.node.coordinator.sort_buffer(&history.memory, bytes_max);
-        Sorter { buffer, chunk: VecDeque::new(), resume: Some(Key::MIN), bytes: 0 }
+        let memory_bytes = MEMORY_BYTES.get().min(history.node.memory.bytes_max() / 2);
+        let buffer = history.node.coordinator.sort_buffer(&history.memory, memory_bytes);
+        Sorter { buffer, chunk: VecDeque::new(), resume: Some(Key::MIN), bytes: 0, memory_bytes }
     }
 
     /// The key must lie below [`Key::MAX`].
@@ -41,6 +42,11 @@ impl Sorter {
     /// The size of all that was pushed.
     pub fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// The size up to which it needs no temporary files.
+    pub fn memory_bytes(&self) -> u64 {
+        self.memory_bytes
     }
 
     /// The next record. Nothing is pushed after the first call.

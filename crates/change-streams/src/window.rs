@@ -21,7 +21,7 @@ use txn::{ExportedVersion, TempRoom};
 use crate::epoch::{Epoch, Selection};
 use crate::history::History;
 use crate::planted::{self, Bug};
-use crate::sorter::{self, Sorter};
+use crate::sorter::Sorter;
 use crate::spans::{self, ExportedKeys};
 use crate::stages::Stages;
 
@@ -264,10 +264,11 @@ impl Window {
 
     /// Whether a window of so many times its size may be sorted.
     fn fits(&self, times: u64) -> bool {
-        let bytes = self.sorter.lock().bytes() * times;
+        let sorter = self.sorter.lock();
+        let bytes = sorter.bytes() * times;
         let free_bytes = || *self.free_bytes.get_or_init(|| self.room.free_bytes());
         bytes <= BYTES_MAX.get()
-            && (bytes <= sorter::MEMORY_BYTES.get() || bytes <= free_bytes() / FREE_SPACE_FACTOR)
+            && (bytes <= sorter.memory_bytes() || bytes <= free_bytes() / FREE_SPACE_FACTOR)
     }
 
     /// The epoch of a commit timestamp.

@@ -227,6 +227,13 @@ pub struct EngineStats {
     pub volume_free_bytes: u64,
 }
 
+impl EngineStats {
+    /// [`EngineStats::volume_free_bytes`], unless the engine has no file system or could not measure it.
+    pub fn measured_free_bytes(&self) -> Option<u64> {
+        (self.volume_bytes > 0).then_some(self.volume_free_bytes)
+    }
+}
+
 /// The size of a store in memory that grows with a block cache of `cache_bytes`: a quarter of that, and at most 1 GiB.
 /// It is `own` if a test has changed that threshold, or if there is no block cache (0).
 pub fn share_of_block_cache(cache_bytes: u64, own: &Threshold<usize>) -> usize {

@@ -100,11 +100,10 @@ impl Store {
         let mut total: u64 =
             self.0.replicas.read().values().map(|replica| replica.purgeable_log_bytes()).sum();
         shared.metrics.log_retained_bytes.set(total as i64);
-        if total > shared.config.log_bytes_flush {
-            let stats = shared.engines.log.stats();
-            if stats.volume_bytes > 0 {
-                budget = budget.min(stats.volume_free_bytes / 3);
-            }
+        if total > shared.config.log_bytes_flush
+            && let Some(free_bytes) = shared.engines.log.stats().measured_free_bytes()
+        {
+            budget = budget.min(free_bytes / 3);
         }
         if total <= budget {
             return;

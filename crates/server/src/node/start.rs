@@ -608,10 +608,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 temp_room: txn::TempRoom::new(config.descriptors.temporary_files, move || {
                     disk.health() == Health::Ok
                 })
-                .measured_by(move || {
-                    let stats = volume.stats();
-                    (stats.volume_bytes > 0).then_some(stats.volume_free_bytes)
-                })
+                .measured_by(move || volume.stats().measured_free_bytes())
                 .encrypted(config.encrypts_temp_files),
                 commit_deadline: commits.commit_deadline.min(config.commit_deadline_max),
                 commit_deadline_open: config.commit_deadline_max,
