@@ -15,6 +15,7 @@ use crate::error::Error;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::push::Waiter;
 use crate::settle::{FIRST_ATTEMPT_SPAN, LostSends, SentCommit};
+use crate::transaction::TxnOptions;
 
 /// What an update depends on besides its row.
 #[derive(Clone, Default)]
@@ -49,7 +50,7 @@ impl Coordinator {
     /// - `Locked`, after a short time, if another transaction holds a lock on the row. Also if the other reads lie in
     ///   another range, and the row changes all the time. A transaction should then lock and change the row, because
     ///   that wait can be cancelled. The same for a wide row, which needs the longer deadline of a large commit.
-    /// - `Unknown` if the update was committed and its result is lost, or if the outcome cannot be known.
+    /// - `Unknown` if the outcome cannot be known, or if the answer is lost and the row cannot be read now.
     /// - `User` if an expression or check has failed.
     pub async fn update_row(
         self: &Arc<Self>,
@@ -198,6 +199,10 @@ impl Coordinator {
                     row.push([]);
                     return Ok(UpdateResponse { row: Some(row), commit_ts: Some(at), existed: false });
                 }
+                Err(KvError::AlreadyCommitted(at)) => match self.recompute_answer(&request, at).await {
+                    Some(done) => return Ok(done),
+                    None => KvError::AlreadyCommitted(at),
+                },
                 Err(KvError::Intents(intents)) => match self.push(intents, &waiter).await {
                     Ok(()) => continue,
                     Err(error) => match once.judge_negative(true) {
@@ -269,6 +274,32 @@ impl Coordinator {
             tokio::time::sleep(self.pause(tries)).await;
             tries += 1;
         }
+    }
+
+    /// The lost answer of an update that has committed at `commit_ts`. Its expressions are immutable, so the version
+    /// before it gives the same answer again. `None` if the row cannot be read now.
+    async fn recompute_answer(
+        self: &Arc<Self>,
+        request: &UpdateRequest,
+        commit_ts: Timestamp,
+    ) -> Option<UpdateResponse> {
+        let value_at = async |at: Timestamp| {
+            let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
+            let mut txn = self.wait_begin(options).await.ok()?;
+            txn.begin_statement().ok()?;
+            txn.get(std::slice::from_ref(&request.key), None).await.ok()?.pop()
+        };
+        let (old, new) = (value_at(commit_ts.prev()).await?, value_at(commit_ts).await?);
+        let outcome = request.update.apply(request.key.as_bytes(), old.as_deref()).ok()?;
+        // During an upgrade, the leaseholder's binary may have computed something else.
+        if outcome.write?.as_deref() != new.as_deref() {
+            return None;
+        }
+        base::sometimes!("the lost answer of an update was computed again");
+        let returned = outcome.returned?;
+        let mut row = datum::Batch::new(returned.len());
+        row.push(returned);
+        Some(UpdateResponse { row: Some(row), commit_ts: Some(commit_ts), existed: old.is_some() })
     }
 
     /// Whether one of the reads lies in another piece than the row. Only a hint: the range of the row decides.

@@ -122,13 +122,59 @@ async fn an_update_whose_answer_is_lost_takes_effect_once() {
         let done = lossy.update_row(row(1, 0).0, increment(vec![]), UpdateOptions::default()).await.unwrap();
         assert_eq!(done.row.map(|row| row.len()), Some(1));
     }
-    let with_columns =
-        lossy.update_row(row(1, 0).0, increment(vec![column(1)]), UpdateOptions::default()).await;
-    let Err(Error::Unknown { sent: Some(sent), .. }) = with_columns else { panic!("its row is lost") };
-    assert_eq!(lossy.settle(&sent).await, Ok(txn::CommitStatus::Committed));
     let mut txn = lossy.begin(TxnOptions::default()).unwrap();
     txn.begin_statement().unwrap();
-    assert_eq!(txn.get(&[row(1, 0).0], None).await.unwrap(), [Some(row(1, 4).1)]);
+    assert_eq!(txn.get(&[row(1, 0).0], None).await.unwrap(), [Some(row(1, 3).1)]);
+}
+
+#[tokio::test]
+async fn a_lost_answer_still_returns_its_own_row() {
+    let lossy = coordinator(2);
+    let returned = async |update: Arc<RowUpdate>| {
+        let done = lossy.update_row(row(1, 0).0, update, UpdateOptions::default()).await.unwrap();
+        (done.row.unwrap().row(0)[0].clone(), done.existed)
+    };
+    let with = |change: fn(&mut RowUpdate)| {
+        let mut update = increment(vec![column(1)]);
+        change(Arc::make_mut(&mut update));
+        update
+    };
+    let upsert = with(|update| update.insert = Some(vec![Datum::Int8(1), Datum::Int8(0)]));
+    assert_eq!(returned(upsert.clone()).await, (Datum::Int8(0), false));
+    assert_eq!(returned(upsert.clone()).await, (Datum::Int8(1), true));
+    // These overwrite each other's rows before they learn that their first sends have committed.
+    let together = futures::future::join_all((0..8).map(|_| returned(upsert.clone()))).await;
+    assert!((2..10).all(|n| together.contains(&(Datum::Int8(n), true))), "{together:?}");
+    // Whichever send is lost next, one of two deletes loses its answer.
+    for _ in 0..2 {
+        put(&lossy, &[(1, 7)]).await;
+        let delete = with(|update| update.on_row = OnRow::Delete { filter: None });
+        assert_eq!(returned(delete).await, (Datum::Int8(7), true));
+    }
+}
+
+/// Loses the first answer to an update, and fails all reads.
+struct Unreadable(Lossy);
+
+impl KvSender for Unreadable {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        match request {
+            Request::Get(_) => Box::pin(async { Err(KvError::Corrupt("the row cannot be read".into())) }),
+            other => self.0.send(other),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_lost_answer_whose_row_cannot_be_read_leaves_a_handle() {
+    let clock = ManualClock::at(1_000_000_000_000).hybrid(Duration::from_millis(250));
+    let kv = LocalKv::new(clock.clone(), &[], range::Settings::default());
+    let sender = Arc::new(Unreadable(Lossy { kv: kv.clone(), every: 2, count: AtomicUsize::new(0) }));
+    let lossy = support::coordinator(1, sender, Arc::new(kv), clock, Settings::default(), None);
+    put(&lossy, &[(1, 0)]).await;
+    let outcome = lossy.update_row(row(1, 0).0, increment(vec![column(1)]), UpdateOptions::default()).await;
+    let Err(Error::Unknown { sent: Some(sent), .. }) = outcome else { panic!("its row is lost") };
+    assert_eq!(lossy.settle(&sent).await, Ok(txn::CommitStatus::Committed));
 }
 
 /// Holds each of the first updates for longer than a transaction waits for an unavailable range, and then refuses it.
