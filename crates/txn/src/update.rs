@@ -2,6 +2,7 @@
 //! contention they queue there, and never fail the validation of the row itself.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::trace::{self, Kind};
 use base::{Key, Span, Timestamp, TxnId, round_trips};
@@ -50,7 +51,7 @@ impl Coordinator {
     /// - `Locked`, after a short time, if another transaction holds a lock on the row. Also if the other reads lie in
     ///   another range, and the row changes all the time. A transaction should then lock and change the row, because
     ///   that wait can be cancelled. The same for a wide row, which needs the longer deadline of a large commit.
-    /// - `Unknown` if the outcome cannot be known, or if the answer is lost and the row cannot be read now.
+    /// - `Unknown` if the outcome cannot be known, or if the answer is lost and cannot be computed again.
     /// - `User` if an expression or check has failed.
     pub async fn update_row(
         self: &Arc<Self>,
@@ -192,17 +193,7 @@ impl Coordinator {
                     Judgement::Unknown => KvError::Unknown("an earlier request was never answered".into()),
                 },
                 Ok(_) => return Err(crate::read::unexpected("update")),
-                Err(KvError::AlreadyCommitted(at)) if request.update.returning.is_empty() => {
-                    // An earlier send of this command has taken effect. It returns no columns, so the result is
-                    // known: one row was written.
-                    let mut row = datum::Batch::new(0);
-                    row.push([]);
-                    return Ok(UpdateResponse { row: Some(row), commit_ts: Some(at), existed: false });
-                }
-                Err(KvError::AlreadyCommitted(at)) => match self.recompute_answer(&request, at).await {
-                    Some(done) => return Ok(done),
-                    None => KvError::AlreadyCommitted(at),
-                },
+                Err(KvError::AlreadyCommitted(at)) => return self.lost_answer(&request, at, lease).await,
                 Err(KvError::Intents(intents)) => match self.push(intents, &waiter).await {
                     Ok(()) => continue,
                     Err(error) => match once.judge_negative(true) {
@@ -262,8 +253,10 @@ impl Coordinator {
                         deadline: Some(request.deadline),
                         birth: None,
                     };
-                    if self.close_lost_sends(&commit, lost_max_ts).await == LostSends::Void {
-                        once.void_unanswered();
+                    match self.close_lost_sends(&commit, lost_max_ts).await {
+                        LostSends::Committed(at) => return self.lost_answer(&request, at, lease).await,
+                        LostSends::Void => once.void_unanswered(),
+                        LostSends::Open => {}
                     }
                 }
                 Judgement::Unknown => {
@@ -276,8 +269,27 @@ impl Coordinator {
         }
     }
 
-    /// The lost answer of an update that has committed at `commit_ts`. Its expressions are immutable, so the version
-    /// before it gives the same answer again. `None` if the row cannot be read now.
+    /// The answer to an earlier send, which has committed at `commit_ts`.
+    async fn lost_answer(
+        self: &Arc<Self>,
+        request: &UpdateRequest,
+        commit_ts: Timestamp,
+        lease: &mut Option<CommitLease>,
+    ) -> Result<UpdateResponse, Error> {
+        lease.take().iter().for_each(CommitLease::settle);
+        if request.update.returning.is_empty() {
+            // Without columns, the answer is known: one row was written.
+            let mut row = datum::Batch::new(0);
+            row.push([]);
+            return Ok(UpdateResponse { row: Some(row), commit_ts: Some(commit_ts), existed: false });
+        }
+        self.recompute_answer(request, commit_ts).await.ok_or_else(|| {
+            Error::from_kv(KvError::AlreadyCommitted(commit_ts), request.txn.id, commit_ts, Duration::ZERO)
+        })
+    }
+
+    /// The expressions of an update are immutable, so the version before its commit gives the same answer again.
+    /// `None` if the row cannot be read now, or if the stored row is not the computed one.
     async fn recompute_answer(
         self: &Arc<Self>,
         request: &UpdateRequest,

@@ -122,6 +122,39 @@ async fn t9_a_conflict_after_a_lost_send_is_final_before_the_deadline() {
     }
 }
 
+/// Loses the answer to the first update, and refuses all others before they can look for that one.
+struct Refusing {
+    kv: LocalKv,
+    has_sent: Mutex<bool>,
+}
+
+impl KvSender for Refusing {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        Box::pin(async move {
+            let Request::Update(update) = &request else { return self.kv.send(request).await };
+            if std::mem::replace(&mut *self.has_sent.lock(), true) {
+                return Err(KvError::LockNotAvailable {
+                    key: update.key.clone(),
+                    holder: Default::default(),
+                });
+            }
+            self.kv.send(request).await?;
+            Err(KvError::Unknown("the connection broke".into()))
+        })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn t9_an_update_succeeds_if_the_export_finds_its_lost_send() {
+    let world = World::new().await;
+    let (kv, clock) = (world.network.kv.clone(), world.other.clock().clone());
+    let sender = Arc::new(Refusing { kv: kv.clone(), has_sent: Mutex::default() });
+    let gateway = coordinator(3, sender, Arc::new(kv), clock, Settings::default(), None);
+    let update = increment(vec![sql_eval::Expr::Column(1, datum::Type::Int8)]);
+    let done = gateway.update_row(world.row.clone(), update, UpdateOptions::default()).await;
+    assert_eq!(done.expect("a commit").row.expect("a row").row(0), [datum::Datum::Int8(1)]);
+}
+
 /// The lock is free again when the first send arrives, so only its timestamp keeps it from writing.
 #[tokio::test(start_paused = true)]
 async fn t9_a_lost_update_has_no_effect_after_its_refusal() {
