@@ -467,3 +467,25 @@ async fn replicas_that_cannot_apply_a_merge_do_not_become_voters() {
     store.send(R1, commit(&["x"])).await.unwrap();
     cluster.network.shutdown().await;
 }
+
+/// The removal and the merge reach such a replica together.
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_has_missed_its_removal_and_a_merge_is_no_quarantined_voter() {
+    let (cluster, leader, _) = Cluster::with_two_ranges(Bugs::default(), LONG_LOGS).await;
+    let (store, away) = (cluster.store(leader), other_than(leader));
+    cluster.network.cut(away);
+    for range in [R1, R2] {
+        store.change_voters(range, &[leader].into()).await.unwrap();
+    }
+    let [left, right] = store.descriptors().unwrap().try_into().unwrap();
+    store
+        .merge(left, right, async |merge, frozen| store.is_ready_to_merge(&merge, frozen).await)
+        .await
+        .unwrap();
+    cluster.network.heal();
+    let both = [leader, away].into();
+    drop(tokio::time::timeout(Duration::from_secs(5), store.change_voters(R1, &both)).await);
+    assert_eq!(cluster.store(away).quarantined(), [R1]);
+    assert!(!cluster.store(away).has_quarantined_voter());
+    cluster.network.shutdown().await;
+}

@@ -19,10 +19,12 @@ use crate::raft::types::RaftEntry;
 
 impl StateMachine {
     /// Whether all earlier entries must be written before this one is applied. They may delete keys of its block.
+    /// A merge may quarantine the replica, whose stored descriptor must then tell whether it has a vote.
     pub(super) fn begins_batch(&self, entry: &RaftEntry) -> bool {
         let openraft::EntryPayload::Normal(proposal) = &entry.payload else { return false };
-        proposal.0.commands.iter().any(|command| command.load.is_some())
-            && !self.bugs.has(Bug::LoadOvertakesBatch)
+        proposal.0.commands.iter().any(|command| {
+            command.merge.is_some() || command.load.is_some() && !self.bugs.has(Bug::LoadOvertakesBatch)
+        })
     }
 
     /// Ingests the block of the last entry, if it has one.
