@@ -19,6 +19,7 @@ pub mod balancer;
 pub mod cost;
 pub mod cuts;
 pub mod departures;
+mod failed_move;
 pub mod fit;
 pub mod forced_regrouping;
 pub mod frozen;

@@ -17,15 +17,16 @@ use txn::Coordinator;
 
 use super::alignment::AlignedIndexes;
 use super::departures::{self, Departure, Departures};
+use super::failed_move::FailedMove;
 use super::forced_regrouping::{ForcedRegrouping, IS_FORCED};
-use super::mover::{Mover, has_cost_an_election};
+use super::mover::Mover;
 use super::overview::{NodeSummary, Summary};
 use super::plan::{Change, Cut, Division, Move, Reason, View, plan, relief};
 use super::queue::{MoveQueue, QUEUED_MAX};
 use super::raft_groups::{self, Half, Regrouping};
 use super::range_log::Action;
 use super::slices::Slicer;
-use super::survey::{self, ANSWERED_WITHIN, History, LED_AT_LEAST, Survey};
+use super::survey::{self, ANSWERED_WITHIN, History, Survey};
 use super::ties::Ties;
 use super::trials::Trials;
 use super::{Limits, groups, splitter};
@@ -34,7 +35,7 @@ use crate::cluster::range_status::RangeStatuses;
 use crate::ranges::{FIRST_RANGE, Ranges};
 
 /// The interval between two plans.
-const PLAN_EVERY: Duration = Duration::from_secs(5);
+pub(super) const PLAN_EVERY: Duration = Duration::from_secs(5);
 /// The same while a trial has moves left, or Raft groups change.
 const PLAN_TRIAL_EVERY: Duration = Duration::from_secs(1);
 /// A plan looks at each range. If it has nothing to do, the next one comes later by this much for each range …
@@ -71,8 +72,7 @@ struct Memory {
     queue: MoveQueue,
     /// Splits and leaves.
     dividing: Option<AbortOnDropHandle<()>>,
-    /// Moves that have failed, and until when they are not repeated.
-    failed: Vec<(Move, Instant)>,
+    failed: Vec<FailedMove>,
     survey: Survey,
     history: History,
     trials: Trials,
@@ -152,7 +152,7 @@ impl Balancer {
                 if let Change::Join { right, .. } = step.change {
                     memory.regrouping.join_has_failed(right, Instant::now());
                 }
-                memory.failed.push((step.clone(), Instant::now() + retry_after(&step, why)));
+                memory.failed.push(FailedMove::new(step.clone(), why));
             }
         }
         let action = match step.change {
@@ -227,11 +227,11 @@ impl Balancer {
         divisions.extend(view.divisions());
         self.divide(divisions, memory);
         let begun = Instant::now();
-        memory.failed.retain(|(_, until)| begun < *until);
+        memory.failed.retain(|failed| begun < failed.until);
         let mut is_idle = view.moving.is_empty() && !memory.trials.is_active() && !memory.is_regrouping;
         for step in plan(&view) {
             let Some(range) = view.ranges.get(&step.range) else { continue };
-            if memory.failed.iter().any(|(failed, _)| *failed == step) {
+            if memory.failed.iter().any(|failed| failed.holds_back(&step)) {
                 continue;
             }
             let should_stay = range.is_busy() || range.group.is_some() || step.reason == Reason::Join;
@@ -457,17 +457,6 @@ impl Balancer {
     }
 }
 
-/// The pause after a move has failed. Each attempt to merge busy ranges holds up their writers.
-fn retry_after(step: &Move, error: &str) -> Duration {
-    let is_needed = matches!(step.reason, Reason::Leaving | Reason::Constraints | Reason::Preference);
-    match step.change {
-        // A target with a slow disk would lose each election.
-        _ if !is_needed && has_cost_an_election(error) => LED_AT_LEAST,
-        Change::Merge { .. } if step.reason.is_trial() => 2 * PLAN_EVERY,
-        _ => PLAN_EVERY,
-    }
-}
-
 fn has_replicas(view: &View, node: NodeId) -> bool {
     // While a range changes, it can have replicas that are not voters.
     view.ranges.values().any(|range| range.changing || range.is_on(node))
@@ -485,21 +474,4 @@ fn summary(view: &View, departures: &Departures, memory: &Memory) -> Summary {
     let left = left.map(|(node, _)| *node).collect();
     let replaced = memory.replaced.iter().map(|(node, process)| (*node, *process)).collect();
     Summary { nodes: nodes.collect(), left, replaced }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_transfer_that_has_cost_an_election_waits_longer_unless_it_is_needed() {
-        let change = Change::Leader { to: NodeId(1) };
-        let pause = |reason, error| {
-            retry_after(&Move { range: RangeId(2), generation: 1, change, via: None, reason }, error)
-        };
-        assert_eq!(pause(Reason::Join, "node 4 was elected instead"), LED_AT_LEAST);
-        assert_eq!(pause(Reason::Leaders, "node 1 has not taken over"), LED_AT_LEAST);
-        assert_eq!(pause(Reason::Join, "r2 has changed"), PLAN_EVERY);
-        assert_eq!(pause(Reason::Leaving, "node 4 was elected instead"), PLAN_EVERY);
-    }
 }
