@@ -194,9 +194,13 @@ def test_writes_resume_with_one_node_dead_and_the_other_behind_the_log(cluster):
     def has_grown(name):
         return leader.metrics()[name] > before[name]
 
-    for _ in range(60):
+    def is_over_budget():
+        return leader.metrics()["holdfast_raft_log_retained_bytes"] > 1 << 20
+
+    # The gauge changes only when the node looks at its budget. So it must rise first, or it could be from before the updates.
+    while not is_over_budget():
         shop.ask("UPDATE accounts SET balance = balance")
-    eventually(lambda: has_grown("holdfast_raft_log_truncation_total") and leader.metrics()["holdfast_raft_log_retained_bytes"] < 1 << 20)
+    eventually(lambda: has_grown("holdfast_raft_log_truncation_total") and not is_over_budget())
     dead.kill()
     behind.start()
     shop.transfer()
