@@ -294,9 +294,13 @@ impl Engine for Slow {
     fn sync(&self) -> storage::Result<()> {
         self.pace.hang_if_due(Call::Sync);
         let took = self.pace.spend(&self.pace.sync_ms);
-        let Some((log, syncing)) = self.log.as_ref().filter(|_| !took.is_zero()) else {
-            return self.inner.sync();
-        };
+        let Some((log, syncing)) = &self.log else { return self.inner.sync() };
+        if took.is_zero() {
+            self.inner.sync()?;
+            // This one has made the records of slower syncs in progress durable too.
+            *syncing.lock() = Syncing::default();
+            return Ok(());
+        }
         let before = log.fork_crashed();
         self.inner.sync()?;
         let mut syncing = syncing.lock();
