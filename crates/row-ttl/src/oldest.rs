@@ -39,7 +39,9 @@ impl Service {
                 match next {
                     None => drop(changes.changed().await),
                     Some(next) if next > now => {
-                        drop(tokio::time::timeout(between(now, next).min(PERIOD), changes.changed()).await);
+                        // The two may differ only in their logical parts.
+                        let pause = between(now, next).clamp(Duration::from_millis(1), PERIOD);
+                        drop(tokio::time::timeout(pause, changes.changed()).await);
                     }
                     Some(_) => {
                         self.measure_due(&schedules, now).await;
