@@ -36,6 +36,9 @@ const ROUND_TRIPS: u32 = 150;
 const NOTICED_AFTER: Duration = Duration::from_secs(7);
 /// The last round begins no sooner. By then, a node that cannot write has used up the stored bound of its clock.
 const LAST_ROUND_AFTER: Duration = Duration::from_secs(15);
+/// Placement may move a leadership away from a node that leads too much, and back. If the probes tie the range to
+/// another Raft group, the leader's replica moves for the join, and then the leadership. More changes are a wave.
+const LEADER_CHANGES_MAX: usize = 4;
 
 /// Runs the check. Returns the longest time that a healthy node took to serve its rows.
 ///
@@ -131,8 +134,10 @@ fn probe(
             Fate::Serves | Fate::Wavers | Fate::Halts => Ok(()),
         }
     };
-    driver.limit_leader_changes(fate == Fate::Keeps);
+    if fate == Fate::Keeps {
+        driver.limit_leader_changes(Some(LEADER_CHANGES_MAX));
+    }
     let (times, ()) = driver.run(Some(fault), try_join(probing, watching))?;
-    driver.limit_leader_changes(false);
+    driver.limit_leader_changes(None);
     Ok(times.into_iter().max().unwrap_or_default())
 }

@@ -22,32 +22,18 @@ const TRANSFERS_MAX: usize = 3;
 /// How long the start of a fault waits for a commit of the victim.
 const INTENT_WITHIN: Duration = Duration::from_secs(2);
 
-/// Placement may move a leadership away from a node that leads too much, and back. More changes of the leader of one
-/// range within [`WAVE_WITHIN`] are a wave.
-const RECENT_CHANGES_MAX: usize = 2;
-const WAVE_WITHIN: Duration = Duration::from_secs(15);
-/// The range may also join a Raft group that the probes use. For that its leader's replica moves, and later its
-/// leadership.
-const CHANGES_MAX: usize = RECENT_CHANGES_MAX + 2;
-
 pub struct Driver<'c> {
     pub cluster: &'c mut Cluster,
     nodes: usize,
     clients: Process,
-    limits_leader_changes: bool,
-    /// While there is such a limit: the leaders that each range has had, in order, and since when.
-    leaders: BTreeMap<RangeId, Vec<(Host, Duration)>>,
+    leader_changes_max: Option<usize>,
+    /// While there is such a limit: the leaders that each range has had, in order.
+    leaders: BTreeMap<RangeId, Vec<Host>>,
 }
 
 impl<'c> Driver<'c> {
     pub fn new(cluster: &'c mut Cluster, nodes: usize) -> Driver<'c> {
-        Driver {
-            cluster,
-            nodes,
-            clients: Process::new(),
-            limits_leader_changes: false,
-            leaders: BTreeMap::new(),
-        }
+        Driver { cluster, nodes, clients: Process::new(), leader_changes_max: None, leaders: BTreeMap::new() }
     }
 
     /// Starts a task of the clients that runs until the end of the check.
@@ -79,9 +65,9 @@ impl<'c> Driver<'c> {
         }
     }
 
-    /// Makes [`Driver::run`] fail if the leader of a range changes more often than placement explains.
-    pub fn limit_leader_changes(&mut self, is_limited: bool) {
-        self.limits_leader_changes = is_limited;
+    /// Makes [`Driver::run`] fail if the leader of a range changes more often.
+    pub fn limit_leader_changes(&mut self, changes_max: Option<usize>) {
+        self.leader_changes_max = changes_max;
     }
 
     /// Waits for the repairs after earlier faults. Until then, the victim could take the quorum of a range with it.
@@ -150,9 +136,7 @@ impl<'c> Driver<'c> {
 
     fn count_leader_changes(&mut self) -> Result<(), String> {
         let is_due = time::now().as_nanos().is_multiple_of(PAUSE.as_nanos());
-        if !self.limits_leader_changes || !is_due {
-            return Ok(());
-        }
+        let Some(changes_max) = self.leader_changes_max.filter(|_| is_due) else { return Ok(()) };
         let mut now: BTreeMap<RangeId, Vec<Host>> = BTreeMap::new();
         for node in 0..self.nodes {
             let led = self.cluster.store(node).and_then(|store| store.led_ranges().ok()).unwrap_or_default();
@@ -161,13 +145,11 @@ impl<'c> Driver<'c> {
         for (range, nodes) in now {
             let leaders = self.leaders.entry(range).or_default();
             // For a moment the last leader may not know of the next one.
-            if leaders.last().is_none_or(|(last, _)| !nodes.contains(last)) {
-                leaders.push((nodes[0], time::now()));
+            if leaders.last().is_none_or(|last| !nodes.contains(last)) {
+                leaders.push(nodes[0]);
             }
-            let changes = &leaders[1..];
-            let recent = changes.iter().filter(|(_, since)| time::now() < *since + WAVE_WITHIN).count();
-            if recent > RECENT_CHANGES_MAX || changes.len() > CHANGES_MAX {
-                return Err(format!("the leader of {range} has changed {} times", changes.len()));
+            if leaders.len() > changes_max + 1 {
+                return Err(format!("the leader of {range} has changed more than {changes_max} times"));
             }
         }
         Ok(())
