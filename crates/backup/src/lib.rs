@@ -34,7 +34,6 @@ use jobs::{JobId, Kinds};
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
-use txn::{Transaction, TxnOptions};
 
 use crate::error::OrJobError as _;
 use crate::metrics::Metrics;
@@ -116,14 +115,6 @@ impl Service {
 
     async fn now(&self) -> jobs::Result<Timestamp> {
         Ok(self.node().coordinator.clock().wait_now().await.map_err(txn::Error::from)?)
-    }
-
-    /// A transaction that reads at a timestamp which this node's clock has passed.
-    async fn read_at(&self, at: Timestamp) -> jobs::Result<Transaction> {
-        let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
-        let mut txn = self.node().coordinator.wait_begin(options).await?;
-        txn.begin_statement()?;
-        Ok(txn)
     }
 }
 

@@ -11,7 +11,7 @@ use catalog::Snapshot;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use parking_lot::Mutex;
-use txn::{ExportOptions, ExportStream, ExportedVersion, ScanOptions, Transaction, TxnOptions};
+use txn::{ExportOptions, ExportStream, ExportedVersion, ScanOptions};
 
 use crate::metrics::Metrics;
 
@@ -74,7 +74,7 @@ impl History {
 
     pub async fn values(&self, keys: &[Key], at: Timestamp) -> Result<Vec<Option<Bytes>>> {
         loop {
-            let read = async { self.begin(at).await?.get(keys, None).await };
+            let read = async { self.node.coordinator.read_at(at).await?.get(keys, None).await };
             if let Some(values) = self.outcome(read.await).await? {
                 return Ok(values);
             }
@@ -85,18 +85,11 @@ impl History {
     pub async fn first_rows(&self, spans: &mut VecDeque<Span>, at: Timestamp) -> Result<Vec<(Key, Bytes)>> {
         let options = ScanOptions::default();
         loop {
-            let read = async { self.begin(at).await?.next_rows(spans, &options).await };
+            let read = async { self.node.coordinator.read_at(at).await?.next_rows(spans, &options).await };
             if let Some(rows) = self.outcome(read.await).await? {
                 return Ok(rows);
             }
         }
-    }
-
-    async fn begin(&self, at: Timestamp) -> txn::Result<Transaction> {
-        let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
-        let mut txn = self.node.coordinator.wait_begin(options).await?;
-        txn.begin_statement()?;
-        Ok(txn)
     }
 
     /// `None`, after a pause, if the read should be tried again.

@@ -219,9 +219,7 @@ impl StoredCatalog {
     /// Reads the catalog at a timestamp, in a transaction of its own: its snapshot does not move, and it does not see
     /// the descriptors that the caller has written.
     async fn read(&self, read_ts: Timestamp) -> Result<Arc<Snapshot>> {
-        let options = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
-        let mut txn = self.coordinator.wait_begin(options).await?;
-        txn.begin_statement()?;
+        let mut txn = self.coordinator.read_at(read_ts).await?;
         let mut counters = txn.get_for(&version_keys(), Read::Untracked(OwnWrites::All)).await?;
         let version = newest_version(&counters)?;
         if let Some(snapshot) = self.of_version(version) {

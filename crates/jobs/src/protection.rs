@@ -5,7 +5,7 @@ use std::time::Duration;
 use base::Timestamp;
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
-use txn::{Transaction, TxnOptions};
+use txn::Transaction;
 
 use crate::planted::{self, Bug};
 use crate::records::{self, LiveRecords, encode};
@@ -44,9 +44,7 @@ impl Jobs {
                 // No job can advance or be cancelled on a full disk, and garbage collection is what frees it (J5).
                 return Ok(None);
             }
-            let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
-            let mut txn = self.coordinator.wait_begin(options).await?;
-            txn.begin_statement()?;
+            let mut txn = self.coordinator.read_at(at).await?;
             let of_jobs = LiveRecords::read(&mut txn).await?.protected(at);
             let others: Vec<Protection> = records::scan(&mut txn, keys::all_protections()).await?;
             let oldest = others.iter().filter(|it| it.until > at).map(|it| it.from).chain(of_jobs).min();

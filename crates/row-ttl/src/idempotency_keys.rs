@@ -10,7 +10,7 @@ use catalog::idempotency::{self, Entry, Scope};
 use catalog::{DescriptorId, keys};
 use jobs::Saver;
 use proto::ScanRows;
-use txn::{ScanOptions, Transaction, TxnOptions};
+use txn::{ScanOptions, Transaction};
 
 use crate::Service;
 use crate::plan::Position;
@@ -50,9 +50,7 @@ impl KeyEntries {
             Position::End => return Ok(None),
         };
         let now = service.now().await?;
-        let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
-        let mut txn = service.node.coordinator.wait_begin(options).await?;
-        txn.begin_statement()?;
+        let mut txn = service.node.coordinator.read_at(now).await?;
         let options = ScanOptions { first_rows: PAGE_ROWS.get(), untracked: true, ..ScanOptions::default() };
         let mut scan = txn.scan(left, options);
         let mut entries = Vec::new();

@@ -12,7 +12,7 @@ use proto::ScanRows;
 use serde::{Deserialize, Serialize};
 use sql_eval::program::Output;
 use sql_eval::{EvalContext, Expr, Program};
-use txn::{ScanOptions, TxnOptions};
+use txn::ScanOptions;
 
 use crate::order::ordered_index;
 use crate::{Service, number};
@@ -138,9 +138,7 @@ impl Plan {
         let spans: Vec<Span> = own.take(parts_max).map(|(span, _)| span.clone()).collect();
 
         let now = service.now().await?;
-        let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
-        let mut txn = service.node.coordinator.wait_begin(options).await?;
-        txn.begin_statement()?;
+        let mut txn = service.node.coordinator.read_at(now).await?;
         let options = ScanOptions {
             reverse: source.is_reverse,
             first_rows: number(&self.table.ttl, TTL_SELECT_BATCH_SIZE)

@@ -135,6 +135,16 @@ impl Coordinator {
         Ok(Transaction::new(self.clone(), options, start_ts))
     }
 
+    /// A read-only transaction at a timestamp which this node's clock has passed. Its first statement has begun.
+    ///
+    /// # Errors
+    /// If the node's clock has failed.
+    pub async fn read_at(self: &Arc<Self>, at: Timestamp) -> Result<Transaction, Error> {
+        let mut txn = self.wait_begin(TxnOptions { read_at: Some(at), ..TxnOptions::default() }).await?;
+        txn.begin_statement()?;
+        Ok(txn)
+    }
+
     /// The node's clock.
     pub fn clock(&self) -> &Clock {
         &self.clock

@@ -112,6 +112,11 @@ impl Error {
         Error::Unknown { txn, why: why.into(), sent: None }
     }
 
+    /// [`Error::Unknown`] for a statement that has committed, and whose rows cannot be returned.
+    pub(crate) fn lost_result(txn: TxnId, commit_ts: Timestamp) -> Error {
+        Error::unknown(txn, format!("it committed at {commit_ts}, but its result is lost"))
+    }
+
     /// What a caller can do about the error.
     pub fn class(&self) -> Class {
         match self {
@@ -157,9 +162,7 @@ impl Error {
             KvError::RecordMismatch(_) | KvError::RecordThreshold(_) | KvError::DeadlinePassed { .. } => {
                 Error::Conflict { key: Key::MIN, read_ts, blocker: None }
             }
-            KvError::AlreadyCommitted(at) => {
-                Error::unknown(txn, format!("it committed at {at}, but its result is lost"))
-            }
+            KvError::AlreadyCommitted(at) => Error::lost_result(txn, at),
             KvError::Unknown(why) => Error::unknown(txn, why),
             KvError::BelowGcThreshold { read_ts, threshold, .. } => Error::BelowGc { read_ts, threshold },
             KvError::Eval(error) => Error::User(error),

@@ -2,7 +2,6 @@
 //! contention they queue there, and never fail the validation of the row itself.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use base::trace::{self, Kind};
 use base::{Key, Span, Timestamp, TxnId, round_trips};
@@ -16,7 +15,6 @@ use crate::error::Error;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::push::Waiter;
 use crate::settle::{FIRST_ATTEMPT_SPAN, LostSends, SentCommit};
-use crate::transaction::TxnOptions;
 
 /// What an update depends on besides its row.
 #[derive(Clone, Default)]
@@ -283,9 +281,8 @@ impl Coordinator {
             row.push([]);
             return Ok(UpdateResponse { row: Some(row), commit_ts: Some(commit_ts), existed: false });
         }
-        self.recompute_answer(request, commit_ts).await.ok_or_else(|| {
-            Error::from_kv(KvError::AlreadyCommitted(commit_ts), request.txn.id, commit_ts, Duration::ZERO)
-        })
+        let answer = self.recompute_answer(request, commit_ts).await;
+        answer.ok_or_else(|| Error::lost_result(request.txn.id, commit_ts))
     }
 
     /// The expressions of an update are immutable, so the version before its commit gives the same answer again.
@@ -296,10 +293,7 @@ impl Coordinator {
         commit_ts: Timestamp,
     ) -> Option<UpdateResponse> {
         let value_at = async |at: Timestamp| {
-            let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
-            let mut txn = self.wait_begin(options).await.ok()?;
-            txn.begin_statement().ok()?;
-            txn.get(std::slice::from_ref(&request.key), None).await.ok()?.pop()
+            self.read_at(at).await.ok()?.get(std::slice::from_ref(&request.key), None).await.ok()?.pop()
         };
         let (old, new) = (value_at(commit_ts.prev()).await?, value_at(commit_ts).await?);
         let outcome = request.update.apply(request.key.as_bytes(), old.as_deref()).ok()?;

@@ -68,7 +68,7 @@ impl Service {
             page: VecDeque::new(),
         };
         let mut state = State {
-            txn: self.read_at(details.oldest()).await?,
+            txn: self.node().coordinator.read_at(details.oldest()).await?,
             spans: spans::hulls(&fresh, usize::MAX).into(),
             wanted: (fresh, SpanCursor::default()),
             page: VecDeque::new(),

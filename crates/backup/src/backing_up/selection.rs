@@ -165,7 +165,7 @@ impl Service {
         let mut entries = Vec::new();
         for (at, descriptors) in selection.descriptors.iter().rev() {
             let wanted: Vec<_> = descriptors.iter().map(|(id, _)| keys::descriptor(*id)).collect();
-            let mut txn = self.read_at(*at).await?;
+            let mut txn = self.node().coordinator.read_at(*at).await?;
             let mut stored: BTreeMap<_, _> = match details.layer.is_full() {
                 true => {
                     txn.scan_all(keys::descriptors(), ScanOptions::default()).await?.into_iter().collect()

@@ -12,7 +12,7 @@ use base::{Key, Span};
 use catalog::{IndexId, TableDescriptor};
 use datum::{Datum, Result, RowLayout, Type};
 use proto::BoxFuture;
-use txn::{ScanOptions, TxnOptions};
+use txn::ScanOptions;
 
 use crate::error::{corrupt, from_txn};
 use crate::node::Node;
@@ -90,9 +90,7 @@ impl Node {
         // All regions are read at one timestamp, so that a row that moves is seen. Whatever was written under an earlier
         // descriptor lies below the clock, which has passed the present one.
         let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
-        let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
-        let mut txn = self.coordinator.wait_begin(options).await?;
-        txn.begin_statement()?;
+        let mut txn = self.coordinator.read_at(now).await?;
         let limit = KEYS_MAX.get();
         let from_start = ScanOptions { row_limit: limit, ..ScanOptions::default() };
         let from_end = ScanOptions { row_limit: 1, reverse: true, ..ScanOptions::default() };

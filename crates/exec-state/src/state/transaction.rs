@@ -155,10 +155,7 @@ impl Tx {
 
     /// A transaction that reads at exactly this timestamp, with this catalog.
     pub async fn detached(stored: &Arc<StoredCatalog>, at: Timestamp, catalog: Arc<Snapshot>) -> Result<Tx> {
-        let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
-        let mut txn = stored.coordinator().wait_begin(options).await?;
-        txn.begin_statement()?;
-        Ok(Tx::detached_from(txn, catalog, stored))
+        Ok(Tx::detached_from(stored.coordinator().read_at(at).await?, catalog, stored))
     }
 
     /// A detached transaction, from one that reads at a fixed timestamp and has begun a statement.

@@ -68,8 +68,7 @@ impl StoredBarriers {
         if let Some(known) = self.of_version(version) {
             return Ok(known);
         }
-        let options = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
-        let mut txn = self.begin(options).await?;
+        let mut txn = self.catalog.coordinator().read_at(read_ts).await?;
         let all: Arc<[Barrier]> = read_all(&mut txn).await?.into();
         // The catalog of a transaction with DDL does not go back with the snapshot of a cursor.
         let version = self.catalog.at(&mut txn).await?.shared_version;

@@ -113,7 +113,7 @@ impl AtMostOnce {
         (self.unanswered, self.doubts_refusal) = (false, false);
     }
 
-    /// Judges an error.
+    /// Judges an error. [`KvError::AlreadyCommitted`] is a success, which the caller handles itself.
     pub fn judge(&mut self, now: Timestamp, error: &KvError) -> Judgement {
         if let KvError::Unknown(_) = error {
             if planted::on(Bug::UnknownIsFailed) {
@@ -121,10 +121,6 @@ impl AtMostOnce {
             }
             (self.unanswered, self.doubts_refusal) = (true, false);
             return if now <= self.dead_after { Judgement::Again } else { Judgement::Unknown };
-        }
-        // This is not a refusal: an earlier send has taken effect, and its result is lost.
-        if let KvError::AlreadyCommitted(_) = error {
-            return Judgement::Final;
         }
         // These answers come after the look at the first write key, which precedes every other check, that of the
         // deadline included. A refusal because of a lock comes before that look, and says nothing about earlier

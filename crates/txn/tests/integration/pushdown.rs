@@ -170,11 +170,15 @@ async fn a_lost_answer_whose_row_cannot_be_read_leaves_a_handle() {
     let clock = ManualClock::at(1_000_000_000_000).hybrid(Duration::from_millis(250));
     let kv = LocalKv::new(clock.clone(), &[], range::Settings::default());
     let sender = Arc::new(Unreadable(Lossy { kv: kv.clone(), every: 2, count: AtomicUsize::new(0) }));
-    let lossy = support::coordinator(1, sender, Arc::new(kv), clock, Settings::default(), None);
+    let lossy =
+        support::coordinator(1, sender, Arc::new(kv.clone()), clock.clone(), Settings::default(), None);
     put(&lossy, &[(1, 0)]).await;
     let outcome = lossy.update_row(row(1, 0).0, increment(vec![column(1)]), UpdateOptions::default()).await;
     let Err(Error::Unknown { sent: Some(sent), .. }) = outcome else { panic!("its row is lost") };
     assert_eq!(lossy.settle(&sent).await, Ok(txn::CommitStatus::Committed));
+    let sound = support::coordinator(2, Arc::new(kv.clone()), Arc::new(kv), clock, Settings::default(), None);
+    let next = sound.update_row(row(1, 0).0, increment(vec![column(1)]), UpdateOptions::default()).await;
+    assert_eq!(next.unwrap().row.unwrap().row(0), [Datum::Int8(2)]);
 }
 
 /// Holds each of the first updates for longer than a transaction waits for an unavailable range, and then refuses it.
