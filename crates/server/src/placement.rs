@@ -53,6 +53,9 @@ pub use locality::Locality;
 
 use crate::settings::{MERGE_AFTER, RANGE_REQUESTS_MAX, SPLITS_BY_LOAD};
 
+/// The usual interval between two plans.
+const PLAN_EVERY: Duration = Duration::from_secs(5);
+
 /// When ranges are split and merged.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {

@@ -29,14 +29,12 @@ use super::slices::Slicer;
 use super::survey::{self, ANSWERED_WITHIN, History, Survey};
 use super::ties::Ties;
 use super::trials::Trials;
-use super::{Limits, groups, splitter};
+use super::{Limits, PLAN_EVERY, groups, splitter};
 use crate::cluster::calls::Call;
 use crate::cluster::range_status::RangeStatuses;
 use crate::ranges::{FIRST_RANGE, Ranges};
 
-/// The interval between two plans.
-pub(super) const PLAN_EVERY: Duration = Duration::from_secs(5);
-/// The same while a trial has moves left, or Raft groups change.
+/// The interval between two plans while a trial has moves left, or Raft groups change.
 const PLAN_TRIAL_EVERY: Duration = Duration::from_secs(1);
 /// A plan looks at each range. If it has nothing to do, the next one comes later by this much for each range …
 const DELAY_PER_RANGE: Duration = Duration::from_millis(5);

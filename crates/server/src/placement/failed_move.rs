@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::balancer::PLAN_EVERY;
+use super::PLAN_EVERY;
 use super::mover::has_cost_an_election;
 use super::plan::{Change, Move, Reason};
 use super::survey::LED_AT_LEAST;
