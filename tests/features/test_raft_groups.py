@@ -197,9 +197,12 @@ def test_writes_resume_with_one_node_dead_and_the_other_behind_the_log(cluster):
     def is_over_budget():
         return leader.metrics()["holdfast_raft_log_retained_bytes"] > 1 << 20
 
-    # The gauge changes only when the node looks at its budget. So it must rise first, or it could be from before the updates.
-    while not is_over_budget():
+    def exceeds_budget_after_update():
         shop.ask("UPDATE accounts SET balance = balance")
+        return is_over_budget()
+
+    # The gauge changes only when the node looks at its budget. So it must rise first, or it could be from before the updates.
+    eventually(exceeds_budget_after_update)
     eventually(lambda: has_grown("holdfast_raft_log_truncation_total") and not is_over_budget())
     dead.kill()
     behind.start()

@@ -441,19 +441,24 @@ async fn a_range_that_was_split_off_on_request_or_has_row_locks_is_not_frozen() 
     cluster.network.shutdown().await;
 }
 
-/// M2: two replicas that were removed before a merge are added again, and continue with the log.
-#[tokio::test(start_paused = true)]
-async fn replicas_that_cannot_apply_a_merge_do_not_become_voters() {
-    let (cluster, leader, _) = Cluster::with_two_ranges(Bugs::default(), LONG_LOGS).await;
-    let store = cluster.store(leader);
+/// Removes all other replicas of the two ranges, and merges those of this store.
+async fn merge_alone(store: &crate::Store) {
     for range in [R1, R2] {
-        store.change_voters(range, &[leader].into()).await.unwrap();
+        store.change_voters(range, &[store.node()].into()).await.unwrap();
     }
     let [left, right] = store.descriptors().unwrap().try_into().unwrap();
     store
         .merge(left, right, async |merge, frozen| store.is_ready_to_merge(&merge, frozen).await)
         .await
         .unwrap();
+}
+
+/// M2: two replicas that were removed before a merge are added again, and continue with the log.
+#[tokio::test(start_paused = true)]
+async fn replicas_that_cannot_apply_a_merge_do_not_become_voters() {
+    let (cluster, leader, _) = Cluster::with_two_ranges(Bugs::default(), LONG_LOGS).await;
+    let store = cluster.store(leader);
+    merge_alone(&store).await;
     // They acknowledge the log before they find that out: the merge waits while their right replicas are checked.
     for (_, other) in cluster.network.all().into_iter().filter(|(node, _)| *node != leader) {
         let slow = futures::FutureExt::map(tokio::time::sleep(Duration::from_secs(1)), |()| false);
@@ -474,14 +479,7 @@ async fn a_replica_that_has_missed_its_removal_and_a_merge_is_no_quarantined_vot
     let (cluster, leader, _) = Cluster::with_two_ranges(Bugs::default(), LONG_LOGS).await;
     let (store, away) = (cluster.store(leader), other_than(leader));
     cluster.network.cut(away);
-    for range in [R1, R2] {
-        store.change_voters(range, &[leader].into()).await.unwrap();
-    }
-    let [left, right] = store.descriptors().unwrap().try_into().unwrap();
-    store
-        .merge(left, right, async |merge, frozen| store.is_ready_to_merge(&merge, frozen).await)
-        .await
-        .unwrap();
+    merge_alone(&store).await;
     cluster.network.heal();
     let both = [leader, away].into();
     drop(tokio::time::timeout(Duration::from_secs(5), store.change_voters(R1, &both)).await);
