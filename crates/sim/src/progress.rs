@@ -8,6 +8,7 @@
 //! [`crate::faults::Plan`], a range may rightly lack a quorum.
 
 mod driver;
+mod leaders;
 mod prober;
 mod probes;
 
@@ -36,9 +37,6 @@ const ROUND_TRIPS: u32 = 150;
 const NOTICED_AFTER: Duration = Duration::from_secs(7);
 /// The last round begins no sooner. By then, a node that cannot write has used up the stored bound of its clock.
 const LAST_ROUND_AFTER: Duration = Duration::from_secs(15);
-/// Placement may move a leadership away from a node that leads too much, and back. If the probes tie the range to
-/// another Raft group, the leader's replica moves for the join, and then the leadership. More changes are a wave.
-const LEADER_CHANGES_MAX: usize = 4;
 
 /// Runs the check. Returns the longest time that a healthy node took to serve its rows.
 ///
@@ -134,10 +132,10 @@ fn probe(
             Fate::Serves | Fate::Wavers | Fate::Halts => Ok(()),
         }
     };
-    if fate == Fate::Keeps {
-        driver.limit_leader_changes(Some(LEADER_CHANGES_MAX));
-    }
-    let (times, ()) = driver.run(Some(fault), try_join(probing, watching))?;
-    driver.limit_leader_changes(None);
+    let work = try_join(probing, watching);
+    let (times, ()) = match fate {
+        Fate::Keeps => driver.run_with_steady_leaders(fault, work)?,
+        _ => driver.run(Some(fault), work)?,
+    };
     Ok(times.into_iter().max().unwrap_or_default())
 }

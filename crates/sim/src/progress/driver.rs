@@ -1,13 +1,13 @@
 //! [`Driver`]: advances simulated time for the cluster and the clients of the check of progress.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use base::{Key, RangeId, Span, Timestamp};
+use base::{Key, Span, Timestamp};
 use storage::Reader;
 
+use super::leaders::Leaders;
 use super::prober::PAUSE;
 use crate::cluster::Cluster;
 use crate::disk::snapshot_with_blocks;
@@ -21,19 +21,20 @@ use crate::{invariants, time};
 const TRANSFERS_MAX: usize = 3;
 /// How long the start of a fault waits for a commit of the victim.
 const INTENT_WITHIN: Duration = Duration::from_secs(2);
+/// A move is logged when it is complete, which can be a while after its change of the leader.
+const MOVE_LOGGED_WITHIN: Duration = Duration::from_secs(10);
 
 pub struct Driver<'c> {
     pub cluster: &'c mut Cluster,
     nodes: usize,
     clients: Process,
-    leader_changes_max: Option<usize>,
-    /// While there is such a limit: the leaders that each range has had, in order.
-    leaders: BTreeMap<RangeId, Vec<Host>>,
+    /// While they must be steady.
+    leaders: Option<Leaders>,
 }
 
 impl<'c> Driver<'c> {
     pub fn new(cluster: &'c mut Cluster, nodes: usize) -> Driver<'c> {
-        Driver { cluster, nodes, clients: Process::new(), leader_changes_max: None, leaders: BTreeMap::new() }
+        Driver { cluster, nodes, clients: Process::new(), leaders: None }
     }
 
     /// Starts a task of the clients that runs until the end of the check.
@@ -58,16 +59,38 @@ impl<'c> Driver<'c> {
                 fault.tick(self.cluster);
             }
             step(self.cluster, &mut self.clients)?;
-            self.count_leader_changes()?;
+            if let Some(leaders) = &mut self.leaders {
+                leaders.note(self.cluster, self.nodes)?;
+            }
             if let Some(ended) = result.take() {
                 return ended;
             }
         }
     }
 
-    /// Makes [`Driver::run`] fail if the leader of a range changes more often.
-    pub fn limit_leader_changes(&mut self, changes_max: Option<usize>) {
-        self.leader_changes_max = changes_max;
+    /// [`Driver::run`] that also fails if the leader of a range changes too often. The victim must serve.
+    pub fn run_with_steady_leaders<T: 'static>(
+        &mut self,
+        fault: &mut Box<dyn Fault>,
+        task: impl Future<Output = Result<T, String>> + 'static,
+    ) -> Result<T, String> {
+        let victim = fault.victim();
+        let since = self.cluster.store(victim).ok_or("the victim does not serve")?.wall_time();
+        self.leaders = Some(Leaders::default());
+        let done = self.run(Some(fault), task)?;
+        if let Some(leaders) = self.leaders.take().filter(Leaders::need_moves) {
+            self.run(Some(fault), async {
+                tokio::time::sleep(MOVE_LOGGED_WITHIN).await;
+                Ok(())
+            })?;
+            let (sender, log) = tokio::sync::oneshot::channel();
+            self.cluster.run_at(victim, |sql| async move { drop(sender.send(sql.ranges.events().await)) });
+            let reading = async { log.await.map_err(|_| "the range log cannot be read".to_owned()) };
+            let mut events = self.run(Some(fault), reading)?;
+            events.retain(|event| event.at >= since);
+            leaders.explain(&events)?;
+        }
+        Ok(done)
     }
 
     /// Waits for the repairs after earlier faults. Until then, the victim could take the quorum of a range with it.
@@ -132,26 +155,5 @@ impl<'c> Driver<'c> {
             }
         }
         Some(false)
-    }
-
-    fn count_leader_changes(&mut self) -> Result<(), String> {
-        let is_due = time::now().as_nanos().is_multiple_of(PAUSE.as_nanos());
-        let Some(changes_max) = self.leader_changes_max.filter(|_| is_due) else { return Ok(()) };
-        let mut now: BTreeMap<RangeId, Vec<Host>> = BTreeMap::new();
-        for node in 0..self.nodes {
-            let led = self.cluster.store(node).and_then(|store| store.led_ranges().ok()).unwrap_or_default();
-            led.iter().for_each(|range| now.entry(range.id).or_default().push(node));
-        }
-        for (range, nodes) in now {
-            let leaders = self.leaders.entry(range).or_default();
-            // For a moment the last leader may not know of the next one.
-            if leaders.last().is_none_or(|last| !nodes.contains(last)) {
-                leaders.push(nodes[0]);
-            }
-            if leaders.len() > changes_max + 1 {
-                return Err(format!("the leader of {range} has changed more than {changes_max} times"));
-            }
-        }
-        Ok(())
     }
 }
