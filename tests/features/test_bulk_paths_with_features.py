@@ -140,6 +140,8 @@ def blocks(database, rows):
     def in_blocks():
         return database.leader.metrics()["holdfast_storage_block_intents_total"]
 
+    # A commit that meets the intents of the last one resolves them key by key, and gets no block.
+    eventually(lambda: not database.leader.metrics()["holdfast_storage_intent_blocks_bytes"], what="the end of earlier blocks")
     ids = sorted(rows)[:250]
     with database.far.transaction():
         assert database.far.execute(f"DELETE FROM t WHERE id <= {ids[-1]}").rowcount == len(ids)
