@@ -154,9 +154,19 @@ pub fn poll_of_user<T>(work: impl FnOnce() -> T) -> T {
         && is_in_runtime()
         && let Some(_thread) = ExtraThread::take()
     {
-        return block_in_place(|| poll(work));
+        return offer_worker(|| poll(work));
     }
     poll(work)
+}
+
+/// Wakes or starts a thread for this worker, and lets it have the core first. While all cores are busy, a short poll would
+/// otherwise end before that thread runs, and the next poll would start another one. Hundreds would pile up and serve as
+/// workers in turn, each with megabytes of memory.
+fn offer_worker<T>(work: impl FnOnce() -> T) -> T {
+    block_in_place(|| {
+        std::thread::yield_now();
+        work()
+    })
 }
 
 /// Call this before code that may compute for a long time without a test for interrupts.
@@ -307,5 +317,31 @@ mod tests {
     fn long_polls_together_use_no_more_than_the_cores() {
         let pauses = [1, 4, 8, 40].map(|threads| pause(LONG, threads, 4));
         assert_eq!(pauses, [PAUSE_MIN, PAUSE_MIN, LONG, 9 * LONG]);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn short_polls_on_a_busy_core_do_not_pile_up_threads() {
+        static STARTED: AtomicUsize = AtomicUsize::new(0);
+        // SAFETY: zeros are an empty set, which outlives the calls.
+        unsafe {
+            let mut cores = std::mem::zeroed();
+            libc::CPU_SET(libc::sched_getcpu() as usize, &mut cores);
+            // New threads inherit it.
+            assert_eq!(libc::sched_setaffinity(0, size_of_val(&cores), &raw const cores), 0);
+        }
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name_fn(|| STARTED.fetch_add(1, Relaxed).to_string())
+            .build()
+            .unwrap();
+        let polling = runtime.spawn(async {
+            for _ in 0..2_000 {
+                offer_worker(|| ());
+                tokio::task::yield_now().await;
+            }
+        });
+        runtime.block_on(polling).unwrap();
+        assert!(STARTED.load(Relaxed) < 50, "{STARTED:?}");
     }
 }
