@@ -21,6 +21,8 @@ TABLE_FILE_BYTES, BACKUP_FILE_BYTES = 2 * MIB, 8 * MIB
 QUERY_BYTES = 800 * MIB
 # A replica truncates its log at this size.
 REPLICA_LOG_BYTES = 16 * MIB
+# It keeps more while a node is away, and for 30 s after its return (CU4). So the smallest size in this time is judged.
+LOG_KEPT_SECONDS = 120
 
 
 @dataclasses.dataclass(frozen=True)
@@ -103,7 +105,7 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
                      {node: minus(line, done["TPC-C"], TRANSACTION_BYTES / MIB) for node, line in each("data_bytes", MIB).items()},
                      Level(8, 0.15, after=DISK_SETTLED)),
             Quantity("Raft log of an average replica, MiB",
-                     {node: [(at, size / max(1, value_at(series[node]["range_replicas"], at))) for at, size in line]
+                     {node: lowest([(at, size / max(1, value_at(series[node]["range_replicas"], at))) for at, size in line], LOG_KEPT_SECONDS)
                       for node, line in each("raft_log_retained_bytes", MIB).items()}, Ceiling(REPLICA_LOG_BYTES / MIB)),
             Quantity("Log files without the kept entries, MiB",
                      {node: minus(line, series[node]["raft_log_retained_bytes"], 1 / MIB) for node, line in each("log_bytes", MIB).items()}, Level(32)),
@@ -151,6 +153,11 @@ def total(lines: list[Series]) -> Series:
 
 def minus(series: Series, other: Series, factor: float) -> Series:
     return [(at, value - factor * value_at(other, at)) for at, value in series]
+
+
+def lowest(series: Series, seconds: float) -> Series:
+    """At each time, the smallest value of the last seconds."""
+    return [(end, min(value for at, value in series if end - seconds <= at <= end)) for end, _ in series]
 
 
 def across_restarts(counter: Series) -> Series:

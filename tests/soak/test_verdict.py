@@ -98,6 +98,13 @@ def test_growth_fails(title):
     assert failed(recorded(rising=title)) == [title]
 
 
+@pytest.mark.parametrize(("minutes", "findings"), [(2, []), (3, ["Raft log of an average replica, MiB"])])
+def test_a_log_that_was_kept_for_an_absent_node_must_shrink_again(minutes, findings):
+    recording = recorded()
+    recording.series["node 1"]["raft_log_retained_bytes"][50:50 + minutes] = [((50 + minute) * 60, 200 * MIB) for minute in range(minutes)]
+    assert failed(recording) == findings
+
+
 @pytest.mark.parametrize("title", COUNTERS)
 def test_work_that_stops_fails(title):
     assert failed(recorded(stopping=title)) == [title]
