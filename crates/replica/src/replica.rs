@@ -867,6 +867,11 @@ impl Replica {
         self.group.is_needed()
     }
 
+    /// See [`Group::silent_followers`].
+    pub(crate) fn silent_followers(&self) -> BTreeSet<NodeId> {
+        self.group.silent_followers()
+    }
+
     /// Every member of the range, learners included.
     pub(crate) fn members(&self) -> BTreeSet<NodeId> {
         self.group.members()

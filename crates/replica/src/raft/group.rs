@@ -840,6 +840,18 @@ impl Group {
         durable.is_some_and(|durable| durable.index > self.log_retention.purgeable())
     }
 
+    /// The members that lack entries which this leader still has, and do not answer it. A follower knows of none.
+    pub(crate) fn silent_followers(&self) -> BTreeSet<NodeId> {
+        let (Leadership::Here(term), Some(last)) = (self.leadership(), self.log.last()) else {
+            return BTreeSet::new();
+        };
+        let purged = self.log.purged().unwrap_or_default();
+        let behind = self.acknowledged(term).into_iter().filter(|(_, index)| {
+            index.map_or(purged.term < term, |index| (purged.index..last.index).contains(&index))
+        });
+        behind.map(|(node, _)| node).filter(|node| self.log_retention.is_silent(*node)).collect()
+    }
+
     /// Purges the log up to the last entry that is durable in the data engine (T13). Returns the last purged entry.
     /// Entries that followers need stay, unless `ignore_followers`.
     pub(crate) async fn truncate(&self, ignore_followers: bool) -> Result<Option<LogId>, GroupError> {

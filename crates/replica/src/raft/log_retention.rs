@@ -18,7 +18,7 @@ use base::NodeId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// The log is not kept for a follower that is silent for longer than this.
+/// A follower that has not answered for longer than this is silent.
 const SILENT_MAX: Duration = Duration::from_secs(5);
 
 /// How much of the log each follower still needs. Clones share the state.
@@ -142,14 +142,21 @@ impl LogRetention {
     /// Up to which index the log may be purged.
     pub(super) fn purgeable(&self) -> u64 {
         let log_retention = self.0.lock();
-        let waited_for = log_retention
-            .values()
-            .filter(|follower| follower.snapshots > 0 || follower.heard.elapsed() < SILENT_MAX);
+        let waited_for = log_retention.values().filter(|follower| follower.is_active());
         waited_for.map(|follower| follower.has).min().unwrap_or(u64::MAX)
+    }
+
+    /// Whether [`LogRetention::purgeable`] ignores a follower that could go on by the log.
+    pub(super) fn is_silent(&self, node: NodeId) -> bool {
+        self.0.lock().get(&node).is_none_or(|follower| !follower.is_active() && !follower.has_lost_log)
     }
 }
 
 impl Follower {
+    fn is_active(&self) -> bool {
+        self.snapshots > 0 || self.heard.elapsed() < SILENT_MAX
+    }
+
     /// Terms are compared first: a later term may have replaced entries of an earlier one.
     fn acknowledge(&mut self, term: u64, index: u64) {
         self.acknowledged = self.acknowledged.max((term, index));

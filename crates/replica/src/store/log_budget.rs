@@ -1,7 +1,8 @@
 //! Decides which Raft logs of a node are truncated.
 //!
 //! - CU4: while a member of a range is away, each replica keeps its log as long as that is smaller than the range.
-//!   Followers do so too, because one of them may lead when the member returns.
+//!   Followers do so too, because one of them may lead when the member returns. For a leader, a member is also
+//!   away if its node is connected but its replica does not answer, as with a slow disk.
 //! - CU5: all logs share one budget. Above it, the logs that are needed least are truncated first.
 //!
 //! Both rules change only costs: a follower whose entries are gone gets a snapshot. The log store enforces T13.
@@ -30,6 +31,8 @@ pub(super) struct AbsentNodes(Mutex<Absence>);
 #[derive(Default)]
 struct Absence {
     nodes: BTreeSet<NodeId>,
+    /// These count only for the ranges in which they do not answer.
+    connected: BTreeSet<NodeId>,
     /// The replicas there that need a snapshot anyway, because the log was truncated during their absence.
     abandoned: BTreeSet<(NodeId, RangeId)>,
 }
@@ -43,11 +46,11 @@ enum NeededBy {
 }
 
 impl Store {
-    /// Sets the nodes that are away and may return, or have only just returned.
-    pub fn keep_logs_for(&self, nodes: BTreeSet<NodeId>) {
+    /// Sets the nodes that are away and may return, or have only just returned, and those that are `connected`.
+    pub fn keep_logs_for(&self, nodes: BTreeSet<NodeId>, connected: BTreeSet<NodeId>) {
         let mut absence = self.0.absent_nodes.0.lock();
         absence.abandoned.retain(|(node, _)| nodes.contains(node));
-        absence.nodes = nodes;
+        (absence.nodes, absence.connected) = (nodes, connected);
     }
 
     /// Truncates the logs that have grown too long. With `again` it looks at all long ones, and at the budget.
@@ -79,10 +82,12 @@ impl Store {
 
     /// The members of a range that are away, and may still catch up by this log.
     fn awaited_members(&self, replica: &Replica) -> BTreeSet<NodeId> {
-        let mut members = replica.members();
+        let (mut members, silent) = (replica.members(), replica.silent_followers());
         let absence = self.0.absent_nodes.0.lock();
         members.retain(|node| {
-            absence.nodes.contains(node) && !absence.abandoned.contains(&(*node, replica.range()))
+            let is_away =
+                absence.nodes.contains(node) || silent.contains(node) && absence.connected.contains(node);
+            is_away && !absence.abandoned.contains(&(*node, replica.range()))
         });
         members
     }

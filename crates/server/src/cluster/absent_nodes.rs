@@ -28,7 +28,9 @@ pub async fn run(store: Store, network: Network, dead_after: Duration) {
             };
         }
         last_absent.retain(|_, at| at.elapsed() < RETURN_TAKES * store.idle_factor());
-        store.keep_logs_for(last_absent.keys().copied().collect());
+        let connected =
+            network.nodes().into_iter().map(|entry| entry.node).filter(|node| network.is_live(*node));
+        store.keep_logs_for(last_absent.keys().copied().collect(), connected.collect());
         // `network` owns the sender, so the only error is the timeout.
         let _timeout = timeout(LOOK_EVERY, links.changed()).await;
     }
