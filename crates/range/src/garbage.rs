@@ -3,12 +3,15 @@
 //! Evaluation finds the version that a write hides anyway, and a pass counts what it leaves. The estimate is only a hint.
 //! It is stored with some writes, so a new leaseholder lacks its last part. The time of the last pass is exact, and so
 //! bounds how long garbage can be overlooked (GC1 and GC2 in docs/internals/garbage-collection.md).
+//!
+//! The record also says how far an unfinished pass has come. The next one begins there, so that garbage goes even if
+//! no leaseholder lasts for a whole pass.
 
 use std::sync::Arc;
 
 use base::encoding::{put_u64, take_u64};
 use base::version::Version;
-use base::{RangeId, Span, Timestamp};
+use base::{Key, RangeId, Span, Timestamp};
 use proto::RangeDescriptor;
 use storage::keys::{RangeState, Suffix, range_state_key, split_mvcc};
 use storage::mvcc::{Garbage, decode_version};
@@ -37,11 +40,13 @@ pub struct GarbageStatus {
 }
 
 /// The stored form. The default stands for a range without one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GarbageRecord {
     estimate: Garbage,
     /// The threshold of the last complete pass, or a time at which the range was empty.
     swept: Timestamp,
+    /// The key that an unfinished pass has reached. Since cluster version 8.
+    position: Key,
 }
 
 impl GarbageRecord {
@@ -61,6 +66,7 @@ impl GarbageRecord {
         for number in [versions, bytes, oldest.wall, newest.wall, self.swept.wall] {
             put_u64(&mut out, number);
         }
+        out.extend_from_slice(self.position.as_bytes());
         out
     }
 
@@ -70,7 +76,8 @@ impl GarbageRecord {
         let at = |wall: u64| Timestamp::new(wall, 0);
         let estimate =
             Garbage { versions: next()?, bytes: next()?, oldest: at(next()?), newest: at(next()?) };
-        Some(GarbageRecord { estimate, swept: at(next()?) })
+        let swept = at(next()?);
+        Some(GarbageRecord { estimate, swept, position: Key::from(rest.to_vec()) })
     }
 }
 
@@ -93,17 +100,18 @@ impl GarbageTracker {
         now: Timestamp,
     ) -> storage::Result<GarbageTracker> {
         let stored = GarbageRecord::load(reader, range.id)?;
+        let stored_bytes = stored.as_ref().map(|stored| stored.estimate.bytes);
         let mut record = stored.unwrap_or_default();
         // The first range of a new cluster. All others inherit their records.
-        if stored.is_none() && range.span == Span::all() && reader.is_vacant(&range.span)? {
+        if stored_bytes.is_none() && range.span == Span::all() && reader.is_vacant(&range.span)? {
             record.swept = now;
         }
         let forgets = planted::on(Bug::LeaseholderForgetsGarbage);
         Ok(GarbageTracker {
-            record,
             // GC2: earlier leaseholders may have written at any time since the last pass.
             unswept_since: if forgets { Timestamp::MAX } else { record.swept },
-            stored_bytes: stored.map(|stored| stored.estimate.bytes),
+            record,
+            stored_bytes,
             recent: Garbage::default(),
             recent_since: Timestamp::MAX,
         })
@@ -124,23 +132,19 @@ impl GarbageTracker {
         self.stored_bytes = None;
     }
 
-    /// A pass has read the whole range, has `removed` some versions, and has counted those that are `left`.
-    pub(crate) fn end_pass(
-        &mut self,
-        threshold: Timestamp,
-        removed: u64,
-        mut left: Garbage,
-        is_count_cut: bool,
-    ) {
-        let expected = self.record.estimate.versions.saturating_sub(removed + self.recent.versions);
-        if is_count_cut && expected > left.versions {
-            left.bytes = (left.bytes / left.versions.max(1)).saturating_mul(expected);
-            left.versions = expected;
-        }
+    /// A pass removes this many versions. It may never end.
+    pub(crate) fn note_removal(&mut self, versions: u64) {
+        self.record.estimate.remove(versions);
+        self.stored_bytes = None;
+    }
+
+    /// A pass has read the whole range, and has counted the versions that are `left`.
+    pub(crate) fn end_pass(&mut self, threshold: Timestamp, mut left: Garbage) {
         self.unswept_since =
             if left.versions > 0 { left.oldest.min(self.recent_since) } else { self.recent_since };
         left.join(self.recent);
-        self.record = GarbageRecord { estimate: left, swept: threshold.min(self.recent_since) };
+        let swept = threshold.min(self.recent_since);
+        self.record = GarbageRecord { estimate: left, swept, position: Key::default() };
         self.stored_bytes = None;
     }
 
@@ -193,20 +197,28 @@ impl Core {
         if self.stores_garbage() {
             let mut answers = child.spans().iter().map(|span| reader.is_vacant(span));
             let record = match answers.find(|is_vacant| *is_vacant != Ok(true)).unwrap_or(Ok(true))? {
-                true => GarbageRecord { estimate: Garbage::default(), swept: self.clock.last() },
-                false => self.garbage.lock().record,
+                true => GarbageRecord { swept: self.clock.last(), ..GarbageRecord::default() },
+                false => self.garbage.lock().record.clone(),
             };
             record.put(writes, child.id);
         }
         Ok(())
     }
 
-    /// A pass is about to take its first snapshot.
-    pub(crate) fn begin_gc_pass(&self) {
+    /// A pass is about to take its first snapshot. Returns the key at which it begins.
+    pub(crate) fn begin_gc_pass(&self) -> Key {
         let mut tracker = self.garbage.lock();
         tracker.recent = Garbage::default();
         // These were counted already, and the snapshots may lack them.
         tracker.recent_since = if self.in_flight.len() > 0 { self.clock.last() } else { Timestamp::MAX };
+        tracker.record.position.clone()
+    }
+
+    /// A pass has reached this key.
+    pub(crate) fn note_gc_position(&self, key: &Key) {
+        if self.settings.version.is_active(Version::RELEASE_0_5) {
+            self.garbage.lock().record.position = key.clone();
+        }
     }
 }
 
@@ -218,16 +230,16 @@ mod tests {
     fn a_merge_with_the_child_of_a_split_does_not_double_the_estimate() {
         let at = |wall| Timestamp::new(wall, 0);
         let estimate = Garbage { versions: 10, bytes: 1000, oldest: at(3), newest: at(4) };
-        let mut child = GarbageRecord { estimate, swept: at(2) };
+        let mut child = GarbageRecord { estimate, swept: at(2), position: Key::default() };
         let mut parent = GarbageTracker {
-            record: child,
+            record: child.clone(),
             unswept_since: at(2),
             stored_bytes: None,
             recent: Garbage::default(),
             recent_since: Timestamp::MAX,
         };
         child.estimate.join(Garbage::one(100, at(5)));
-        parent.absorb(child);
+        parent.absorb(child.clone());
         assert_eq!(parent.record, child);
     }
 
@@ -235,10 +247,14 @@ mod tests {
     fn the_record_keeps_its_bytes() {
         let at = |wall| Timestamp::new(wall, 0);
         let estimate = Garbage { versions: 1, bytes: 2, oldest: at(3), newest: at(4) };
-        let record = GarbageRecord { estimate, swept: at(5) };
+        let record = GarbageRecord { estimate, swept: at(5), position: Key::default() };
         let bytes: Vec<u8> = [1_u8].into_iter().chain((1..=5_u64).flat_map(u64::to_be_bytes)).collect();
         assert_eq!(record.encode(), bytes);
-        assert_eq!(GarbageRecord::decode(&bytes), Some(record));
+        assert_eq!(GarbageRecord::decode(&bytes), Some(record.clone()));
         assert_eq!(GarbageRecord::decode(&bytes[..40]), None);
+        let unfinished = GarbageRecord { position: Key::from(b"key".to_vec()), ..record };
+        let bytes = [&bytes[..], b"key"].concat();
+        assert_eq!(unfinished.encode(), bytes);
+        assert_eq!(GarbageRecord::decode(&bytes), Some(unfinished));
     }
 }

@@ -67,7 +67,7 @@ pub struct Collector {
     peers: Peers,
     zones: Zones,
     pace: Pace,
-    /// When each range had its last pass, or was first seen.
+    /// When each range had its last pass here.
     turns: BTreeMap<RangeId, Instant>,
     /// Since when some live node has not told its sessions.
     unanswered_since: Option<Instant>,
@@ -124,8 +124,11 @@ impl Collector {
         for range in ranges {
             let ttls = range.descriptor.spans().iter().map(|span| zones.gc_ttl(span));
             let ttl = ttls.fold(self.pace.retention, Duration::max);
-            let turn = self.turns.get(&range.descriptor.id);
-            let has_rested = turn.is_some_and(|turn| turn.elapsed() >= self.pace.pause(ttl));
+            let has_rested = match self.turns.get(&range.descriptor.id) {
+                Some(turn) => turn.elapsed() >= self.pace.pause(ttl),
+                // A new leaseholder does not begin the pause again, because none may last that long.
+                None => range.unswept_since <= now.sub(ttl + self.pace.pause(ttl)),
+            };
             if has_rested && self.reason(&range, now.sub(ttl)).is_some() {
                 candidates.push((range, now.sub(ttl)));
             }
@@ -161,7 +164,7 @@ impl Collector {
         let mut oldest = now;
         for range in &ranges {
             let id = range.descriptor.id;
-            self.turns.insert(id, turns.get(&id).copied().unwrap_or_else(Instant::now));
+            self.turns.extend(turns.get(&id).map(|turn| (id, *turn)));
             bytes = bytes.saturating_add(range.estimate.bytes);
             oldest = oldest.min(range.unswept_since);
         }

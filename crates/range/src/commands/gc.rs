@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use admission::Cost;
-use base::{Span, Timestamp};
+use base::{Key, Span, Timestamp};
 use proto::{GcRequest, KvError, Response};
 use storage::WriteBatch;
 use storage::keys::RangeState;
@@ -39,39 +39,51 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
     let threshold = core.raise_gc_threshold(threshold)?;
     // Writes that were checked against the old threshold may lie below the new one. Wait until they are applied.
     core.wait_settled(core.in_flight.on_span(&span, threshold)).await?;
-    let (mut collected, keys_max) = (0, core.settings.scan_rows_per_turn as usize);
+    let (mut collected, entries_max) = (0, core.settings.scan_rows_per_turn.max(1) as usize);
     let mut left = Garbage::default();
-    let mut is_count_cut = false;
-    core.begin_gc_pass();
-    for span in spans {
-        let mut rest = span.clone();
+    let first = core.begin_gc_pass();
+    for mut rest in round_from(&first, spans) {
+        let mut counted_above = None;
         while !rest.is_empty() {
             let mut piece = GcPiece { span: rest.clone(), removals: WriteBatch::new() };
-            while !rest.is_empty() && piece.removals.byte_len() < BATCH_BYTES.get() {
+            let (mut versions, bytes_max) = (0, BATCH_BYTES.get());
+            while !rest.is_empty() && piece.removals.byte_len() < bytes_max {
+                core.note_gc_position(&rest.start);
                 let snapshot = core.engine.snapshot().map_err(|e| e.into_kv(core.id))?;
                 let removals = &mut piece.removals;
-                let found = collect(removals, &snapshot, &rest, threshold, BATCH_BYTES.get(), keys_max);
+                let found =
+                    collect(removals, &snapshot, &rest, counted_above, threshold, bytes_max, entries_max);
                 let found = found.map_err(|e| e.into_kv(core.id))?;
-                collected += found.versions;
+                versions += found.versions;
                 left.join(found.left);
-                is_count_cut |= found.is_count_cut;
+                counted_above = found.counted_above;
                 rest.start = found.resume.unwrap_or_else(|| rest.end.clone());
                 tokio::task::yield_now().await;
             }
             if !piece.removals.is_empty() {
+                collected += versions;
+                // Before the write, which stores it.
+                core.garbage.lock().note_removal(versions);
                 core.write(&piece).await?;
             }
         }
     }
     let is_whole = spans == core.served_span.read().descriptor.spans();
     if is_whole {
-        core.garbage.lock().end_pass(threshold, collected, left, is_count_cut);
+        core.garbage.lock().end_pass(threshold, left);
         if core.stores_garbage() {
             // Like any next write, this one stores the result.
             core.write(&GcPiece { span: group.span.clone(), removals: WriteBatch::new() }).await?;
         }
     }
     Ok(Response::Collected(collected))
+}
+
+/// All keys of the spans: those from `first` on, and then those before it.
+fn round_from(first: &Key, spans: &[Span]) -> Vec<Span> {
+    let cut = |span: &Span| first.clone().max(span.start.clone()).min(span.end.clone());
+    let after = spans.iter().map(|span| Span { start: cut(span), end: span.end.clone() });
+    after.chain(spans.iter().map(|span| Span { start: span.start.clone(), end: cut(span) })).collect()
 }
 
 impl Write for GcPiece {

@@ -5,6 +5,7 @@ mod support;
 
 mod dead_spans;
 mod export;
+mod garbage;
 mod invariants;
 mod lifecycle;
 mod many_rows;

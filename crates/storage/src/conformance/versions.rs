@@ -130,7 +130,8 @@ pub fn collection_changes_no_read_above_its_threshold(harness: &mut dyn Harness,
         let mut batch = WriteBatch::new();
         let snapshot = engine.snapshot().expect("a snapshot");
         // Collect a few versions at a time, so that some steps end within a key.
-        let step = collect(&mut batch, &snapshot, &span, threshold, 80, usize::MAX).expect("a collection");
+        let step =
+            collect(&mut batch, &snapshot, &span, None, threshold, 80, usize::MAX).expect("a collection");
         engine.write(&batch).expect("a write");
         assert_eq!(batch.len() as u64, step.versions);
         collected += step.versions;

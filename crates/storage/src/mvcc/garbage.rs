@@ -34,6 +34,14 @@ impl Garbage {
         }
     }
 
+    /// Takes away this many versions of the average size.
+    pub fn remove(&mut self, versions: u64) {
+        let removed = versions.min(self.versions);
+        self.bytes -=
+            (u128::from(self.bytes) * u128::from(removed) / u128::from(self.versions.max(1))) as u64;
+        self.versions -= removed;
+    }
+
     /// The share that a pass with this threshold would remove, if the writes were spread evenly over their time.
     pub fn share_below(&self, threshold: Timestamp) -> f64 {
         if self.versions == 0 || threshold < self.oldest {

@@ -24,9 +24,6 @@ use crate::engine::{CursorOptions, Snapshot, Space};
 use crate::error::Result;
 use crate::keys::{Suffix, mvcc_span};
 
-/// A collection counts this many young versions of a key, and seeks past the rest (A1).
-const COUNTED_MAX: usize = 32;
-
 /// The progress of a collection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Collected {
@@ -34,21 +31,32 @@ pub struct Collected {
     pub versions: u64,
     /// Where to continue, if a limit was reached before the end of the span.
     pub resume: Option<Key>,
+    /// If that was within a key: its versions above this timestamp have been counted.
+    pub counted_above: Option<Timestamp>,
     /// What only a later threshold removes.
     pub left: Garbage,
-    /// Some key has more of that than was counted.
-    pub is_count_cut: bool,
 }
 
-/// Adds the removal of garbage in `span` to `batch`, until the batch has about `bytes_max` bytes, or `keys_max` keys
-/// were checked. A large value counts as several keys.
+/// Where a walk over the young versions of a key has ended.
+enum Reached {
+    /// The version that a read at the threshold sees.
+    Visible,
+    /// The end of the key.
+    End,
+    /// A young version that is not counted yet, because the budget is used up (A1).
+    Uncounted(Timestamp),
+}
+
+/// Adds the removal of garbage in `span` to `batch`, until the batch has about `bytes_max` bytes, or `entries_max`
+/// entries were checked. A large value counts as several. `counted_above` is that of the collection which this continues.
 pub fn collect(
     batch: &mut WriteBatch,
     snapshot: &Arc<dyn Snapshot>,
     span: &Span,
+    mut counted_above: Option<Timestamp>,
     threshold: Timestamp,
     bytes_max: usize,
-    keys_max: usize,
+    entries_max: usize,
 ) -> Result<Collected> {
     let mut collected = Collected::default();
     if span.is_empty() {
@@ -58,20 +66,28 @@ pub fn collect(
     let options = CursorOptions { bypass_cache: true, ..CursorOptions::within(lower, upper) };
     let mut walk = Walk::new(snapshot.cursor(Space::Mvcc, options)?);
     let mut more = walk.cursor().seek_to_first()?;
-    let mut keys = 0;
+    let mut budget = entries_max;
     while more {
         walk.enter()?;
-        if batch.byte_len() >= bytes_max || keys + collected.left.versions as usize >= keys_max {
-            collected.resume = Some(walk.key()?);
+        if batch.byte_len() >= bytes_max || budget == 0 {
+            (collected.resume, collected.counted_above) = (Some(walk.key()?), counted_above);
             break;
         }
-        keys += walk.weight();
-        let (versions, all) = match pass_young(&mut walk, threshold, &mut collected)? {
-            true => collect_key(batch, &mut walk, bytes_max)?,
-            false => (0, true),
+        let from = match counted_above.take() {
+            Some(from) if walk.key()? == span.start => Some(from),
+            _ => None,
         };
-        collected.versions += versions;
-        if !all {
+        collected.counted_above =
+            match pass_young(&mut walk, from, threshold, &mut budget, &mut collected.left)? {
+                Reached::Visible => {
+                    let (versions, all) = collect_key(batch, &mut walk, bytes_max)?;
+                    collected.versions += versions;
+                    (!all).then_some(threshold)
+                }
+                Reached::End => None,
+                Reached::Uncounted(commit_ts) => Some(commit_ts),
+            };
+        if collected.counted_above.is_some() {
             collected.resume = Some(walk.key()?);
             break;
         }
@@ -80,32 +96,40 @@ pub fn collect(
     Ok(collected)
 }
 
-/// Moves from the first entry of a key to the version that a read at the threshold sees, and counts the garbage that is
-/// too young. Returns whether there is such a version.
-fn pass_young(walk: &mut Walk, threshold: Timestamp, collected: &mut Collected) -> Result<bool> {
-    let mut hidden_at = None;
-    for _ in 0..COUNTED_MAX {
+/// Moves from the first entry of a key, or `from` this timestamp, to the version that a read at the threshold sees. It
+/// counts the garbage that is too young.
+fn pass_young(
+    walk: &mut Walk,
+    from: Option<Timestamp>,
+    threshold: Timestamp,
+    budget: &mut usize,
+    left: &mut Garbage,
+) -> Result<Reached> {
+    let mut hidden_at = from.filter(|from| *from > threshold);
+    let mut more = from.map_or(Ok(true), |from| walk.skip_to(from))?;
+    while more {
         hidden_at = Some(match walk.suffix()? {
             Suffix::Intent => walk.intent_ref()?.0.prepare_ts,
-            Suffix::Version(commit_ts) => {
-                let is_young = commit_ts > threshold;
-                let is_young_tombstone = is_young && decode_version(walk.value())?.1.is_none();
-                if let Some(at) = is_young_tombstone.then_some(commit_ts).or(hidden_at) {
-                    collected.left.join(Garbage::one(walk.entry_bytes(), at));
+            Suffix::Version(commit_ts) if commit_ts <= threshold => {
+                if let Some(at) = hidden_at {
+                    left.join(Garbage::one(walk.entry_bytes(), at));
                 }
-                if !is_young {
-                    return Ok(true);
+                *budget = budget.saturating_sub(walk.weight());
+                return Ok(Reached::Visible);
+            }
+            Suffix::Version(commit_ts) if *budget == 0 => return Ok(Reached::Uncounted(commit_ts)),
+            Suffix::Version(commit_ts) => {
+                let is_tombstone = decode_version(walk.value())?.1.is_none();
+                if let Some(at) = is_tombstone.then_some(commit_ts).or(hidden_at) {
+                    left.join(Garbage::one(walk.entry_bytes(), at));
                 }
                 commit_ts
             }
         });
-        if !walk.next_in_key()? {
-            return Ok(false);
-        }
+        *budget = budget.saturating_sub(walk.weight());
+        more = walk.next_in_key()?;
     }
-    collected.is_count_cut = true;
-    collected.left.join(Garbage::one(walk.entry_bytes(), threshold.next()));
-    walk.skip_to(threshold)
+    Ok(Reached::End)
 }
 
 /// Collects what the version at the cursor hides. Returns the number of versions, and whether that was all.

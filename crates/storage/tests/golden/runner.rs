@@ -237,7 +237,7 @@ impl<W: World> goldenscript::Runner for Runner<W> {
                 let mut batch = WriteBatch::new();
                 let snapshot = self.engine().snapshot()?;
                 let threshold = threshold.ok_or("threshold is missing")?;
-                let done = collect(&mut batch, &snapshot, &within, threshold, usize::MAX, usize::MAX)?;
+                let done = collect(&mut batch, &snapshot, &within, None, threshold, usize::MAX, usize::MAX)?;
                 self.engine().write(&batch)?;
                 writeln!(out, "{} versions collected", done.versions)?;
             }
