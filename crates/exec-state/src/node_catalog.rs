@@ -33,7 +33,7 @@ impl Node {
     /// The same at a timestamp that this node's clock has passed.
     pub fn read_at(&self, read_ts: base::Timestamp) -> BoxFuture<'_, Result<(Tx, Arc<Snapshot>)>> {
         Box::pin(async move {
-            let options = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
+            let options = TxnOptions { read_at: Some(read_ts), ..TxnOptions::default() };
             let (txn, catalog) = transaction::begin_exactly(&self.catalog, options).await?;
             Ok((Tx::detached_from(txn, catalog.clone(), &self.catalog), catalog))
         })

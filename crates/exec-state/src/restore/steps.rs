@@ -35,7 +35,7 @@ impl Node {
     /// # Errors
     /// 72000 if its versions have been removed.
     pub fn catalog_at(&self, at: Timestamp) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
-        let options = TxnOptions { read_at: Some(at), read_only: true, ..TxnOptions::default() };
+        let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
         Box::pin(async move { Ok(transaction::begin_exactly(&self.catalog, options).await?.1) })
     }
 

@@ -235,7 +235,7 @@ impl Tx {
             return Ok(());
         }
         let shared_version = self.own.base.shared_version;
-        let past = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
+        let past = TxnOptions { read_at: Some(read_ts), ..TxnOptions::default() };
         // Only a read of the present sees the commits of nodes whose clocks are ahead.
         let options = if self.is_as_of() { past.clone() } else { TxnOptions::default() };
         let mut exact = transaction::begin_exactly(&self.stored, options).await?.1;
