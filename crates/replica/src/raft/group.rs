@@ -840,6 +840,13 @@ impl Group {
         durable.is_some_and(|durable| durable.index > self.log_retention.purgeable())
     }
 
+    /// A member that is receiving a snapshot, or that lacks most of a log which the others have truncated for its size.
+    pub(crate) fn catching_up(&self, log_bytes_max: u64) -> Option<NodeId> {
+        let [purged, last] = [self.log.purged(), self.log.last()].map(|id| id.unwrap_or_default().index);
+        let entries = if self.log_bytes() > log_bytes_max { purged..purged.midpoint(last) } else { 0..0 };
+        self.members().into_iter().find(|node| self.log_retention.catches_up(*node, &entries))
+    }
+
     /// The members that lack entries which this leader still has, and do not answer it. A follower knows of none.
     pub(crate) fn silent_followers(&self) -> BTreeSet<NodeId> {
         let (Leadership::Here(term), Some(last)) = (self.leadership(), self.log.last()) else {

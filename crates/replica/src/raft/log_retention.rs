@@ -11,6 +11,7 @@
 //! and under load it would never catch up. For followers that are silent, the store decides (CU4).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +21,8 @@ use tokio::time::Instant;
 
 /// A follower that has not answered for longer than this is silent.
 const SILENT_MAX: Duration = Duration::from_secs(5);
+/// A follower without progress for longer than this is not catching up.
+const PROGRESS_WITHIN: Duration = Duration::from_secs(60);
 
 /// How much of the log each follower still needs. Clones share the state.
 #[derive(Clone, Default)]
@@ -139,6 +142,16 @@ impl LogRetention {
         self.0.lock().get(&node).map(|follower| if follower.waits { Instant::now() } else { follower.moved })
     }
 
+    /// Whether a follower makes progress with a snapshot, or with these entries.
+    pub(super) fn catches_up(&self, node: NodeId, entries: &Range<u64>) -> bool {
+        self.last_progress(node).is_some_and(|moved| moved.elapsed() < PROGRESS_WITHIN)
+            && self
+                .0
+                .lock()
+                .get(&node)
+                .is_some_and(|follower| follower.snapshots > 0 || entries.contains(&follower.has))
+    }
+
     /// Up to which index the log may be purged.
     pub(super) fn purgeable(&self) -> u64 {
         let log_retention = self.0.lock();
@@ -250,6 +263,18 @@ mod tests {
         assert_eq!(log_retention.last_progress(node), Some(moved[3]));
         log_retention.has(node, 1, 51);
         assert!(log_retention.last_progress(node) >= Some(moved[3]));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_follower_catches_up_only_while_it_makes_progress() {
+        let (log_retention, node) = (LogRetention::default(), NodeId(1));
+        let sending = log_retention.sends(node, 50);
+        assert!(log_retention.catches_up(node, &(0..0)));
+        tokio::time::sleep(PROGRESS_WITHIN).await;
+        assert!(!log_retention.catches_up(node, &(0..0)));
+        drop(sending);
+        log_retention.has(node, 1, 60);
+        assert!(log_retention.catches_up(node, &(50..70)) && !log_retention.catches_up(node, &(50..60)));
     }
 
     #[test]

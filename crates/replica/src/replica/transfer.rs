@@ -34,6 +34,11 @@ impl Replica {
         drop(env.spawn("leadership-transfer", async move { self.transfer(target).await }).await);
     }
 
+    /// See [`crate::Store::catching_up`].
+    pub(crate) fn catching_up(&self) -> Option<NodeId> {
+        self.group.catching_up(self.shared.config.log_bytes_max)
+    }
+
     /// See [`range::Leaseholder::would_lose_locks`].
     pub(crate) fn would_lose_locks(&self) -> bool {
         self.incarnation().is_some_and(|incarnation| incarnation.evaluator.would_lose_locks())

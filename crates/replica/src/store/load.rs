@@ -155,6 +155,11 @@ impl Store {
         self.0.get(range).is_some_and(|replica| replica.would_lose_locks())
     }
 
+    /// A follower of a range that is led here, which another leader would have to send a whole new snapshot.
+    pub fn catching_up(&self, range: RangeId) -> Option<NodeId> {
+        self.0.get(range).filter(|replica| replica.is_leading())?.catching_up()
+    }
+
     /// Transfers the leadership of one range to another voter.
     pub async fn transfer_leadership(&self, range: RangeId, to: NodeId) {
         if let Some(replica) = self.0.get(range) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::NodeId;
+use base::{NodeId, RangeId};
 use storage::{Engine, Space, WriteBatch, keys};
 
 use super::three::TestNetwork;
@@ -43,12 +43,15 @@ async fn snapshots(range_bytes: usize, seen: Seen, budget: u64) -> u64 {
     for (_, store) in network.all() {
         store.keep_log_budget(budget).await;
     }
+    let catching_up = || network.all().into_iter().find_map(|(_, store)| store.catching_up(RangeId(1)));
+    let was_catching_up = catching_up() == Some(away);
     network.heal();
     for _ in 0..10 {
         network.increment().await;
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
     assert!(disks.iter().all(|disks| count(&disks.data) >= last));
+    assert_eq!((was_catching_up, catching_up()), (network.snapshots() == 0, None));
     network.shutdown().await;
     network.snapshots()
 }

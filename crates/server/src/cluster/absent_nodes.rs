@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use base::NodeId;
 use replica::Store;
-use rpc::Network;
 use tokio::time::{Instant, timeout};
 
+use super::peers::Peers;
 use crate::settings::DEAD_AFTER;
 
 /// A node connects before it has opened its replicas, and their leaders then have to learn what each one lacks.
@@ -15,7 +15,8 @@ const RETURN_TAKES: Duration = Duration::from_secs(30);
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 /// Runs until it is dropped. `dead_after` is the value of the flag.
-pub async fn run(store: Store, network: Network, dead_after: Duration) {
+pub async fn run(store: Store, peers: Peers, dead_after: Duration) {
+    let network = peers.network();
     let mut links = network.watch_links();
     let mut last_absent: BTreeMap<NodeId, Instant> = BTreeMap::new();
     loop {
@@ -28,9 +29,7 @@ pub async fn run(store: Store, network: Network, dead_after: Duration) {
             };
         }
         last_absent.retain(|_, at| at.elapsed() < RETURN_TAKES * store.idle_factor());
-        let connected =
-            network.nodes().into_iter().map(|entry| entry.node).filter(|node| network.is_live(*node));
-        store.keep_logs_for(last_absent.keys().copied().collect(), connected.collect());
+        store.keep_logs_for(last_absent.keys().copied().collect(), peers.live().into_iter().collect());
         // `network` owns the sender, so the only error is the timeout.
         let _timeout = timeout(LOOK_EVERY, links.changed()).await;
     }

@@ -839,7 +839,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let (env, engines, stopping) = (self.env.clone(), self.engines.clone(), stop.clone());
         let reclaiming = crate::reclaim::run(env, engines, store.clone(), metrics);
         let keeping_logs =
-            crate::cluster::absent_nodes::run(store.clone(), network.clone(), self.config.dead_after);
+            crate::cluster::absent_nodes::run(store.clone(), peers.clone(), self.config.dead_after);
         self.spawn("reclaim", async move {
             stopping.run_until_cancelled(futures::future::join(reclaiming, keeping_logs)).await;
         });

@@ -54,12 +54,17 @@ impl Mover {
             Change::Replica { from, .. } => from == here,
             Change::Merge { .. } | Change::Join { .. } => false,
         };
-        // A node that leaves does not wait for a transaction, which may be idle.
-        if (moves_leader || step.via.is_some())
-            && step.reason != Reason::Leaving
-            && self.ranges.store.would_lose_locks(step.range)
-        {
-            return Err("transactions hold more row locks in it than a transfer carries".to_owned());
+        // A node that leaves waits neither for a transaction, which may be idle, nor for a slow follower.
+        if (moves_leader || step.via.is_some()) && step.reason != Reason::Leaving {
+            if self.ranges.store.would_lose_locks(step.range) {
+                return Err("transactions hold more row locks in it than a transfer carries".to_owned());
+            }
+            // These two are worth a new snapshot: rows must not stay where they are forbidden, and a trial has a deadline.
+            if !matches!(step.reason, Reason::Constraints | Reason::Undo)
+                && let Some(node) = self.ranges.store.catching_up(step.range)
+            {
+                return Err(format!("its replica on node {} is catching up", node.0));
+            }
         }
         if let Some(via) = step.via {
             let claimed = self.claim(step.range, step.generation)?;
