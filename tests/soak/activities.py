@@ -114,8 +114,9 @@ class Activities:
     def finish(self) -> None:
         """Ends the load, and checks everything once more."""
         self.tasks.sample()
-        self.tasks.finish()
+        # First, because a check that is under way takes many times longer beside the load.
         self.terminals.close()
+        self.tasks.finish()
         for task in [Task("histories", self.histories.finish, 0), Task("row TTL", self.tokens.pause, 0), *self.checks, self.last_check]:
             self.tasks.once(task)
 

@@ -85,7 +85,7 @@ def strike(cluster: Cluster, plan: Plan, journal: Journal, activities: Activitie
         journal.found(*(f"nodes: not whole after {took:.0f} s: {what}" for what in missing[:1]), *cluster.take_bugs())
         if journal.now() >= end:
             return
-        if not activities.tasks.needs_calm():
+        if not missing and not activities.tasks.needs_calm():
             faults.strike()
         # The migrations begin at these times too.
         while due < journal.now() + plan.every / 4:

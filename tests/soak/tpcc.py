@@ -2,6 +2,7 @@
 
 import contextlib
 import math
+import threading
 import time
 from typing import NamedTuple
 
@@ -71,6 +72,7 @@ class Terminals:
 
     def __init__(self, cluster: Cluster, plan: Plan, rate: int, pulse: Pulse) -> None:
         self.cluster, self.plan, self.rate, self.pulse = cluster, plan, rate, pulse
+        self._lock, self._is_closed = threading.Lock(), False
         self._start()
 
     def watch(self) -> None:
@@ -78,8 +80,11 @@ class Terminals:
         try:
             count = self.load.progress().transactions
         except Broken:
-            self.close()
-            self._start()
+            with self._lock:
+                if self._is_closed:
+                    return
+                self.load.close()
+                self._start()
             raise
         if count > self.counted:
             self.pulse.beat(count - self.counted)
@@ -90,7 +95,9 @@ class Terminals:
         self.cluster[0].sql(MOVE_CLIENTS)
 
     def close(self) -> None:
-        self.load.close()
+        with self._lock:
+            self._is_closed = True
+            self.load.close()
 
     def _start(self) -> None:
         urls = [node.url(application_name="tpcc") for node in self.cluster if node.ready.is_set()]
