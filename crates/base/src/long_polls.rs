@@ -159,10 +159,10 @@ pub fn poll_of_user<T>(work: impl FnOnce() -> T) -> T {
     poll(work)
 }
 
-/// Wakes or starts a thread for this worker, and lets it have the core first. While all cores are busy, a short poll would
-/// otherwise end before that thread runs, and the next poll would start another one. Hundreds would pile up and serve as
+/// Wakes or starts a thread for this worker, and lets it have the core first. While all cores are busy, short work would
+/// otherwise end before that thread runs, and the next call would start another one. Hundreds would pile up and serve as
 /// workers in turn, each with megabytes of memory.
-fn offer_worker<T>(work: impl FnOnce() -> T) -> T {
+pub fn offer_worker<T>(work: impl FnOnce() -> T) -> T {
     block_in_place(|| {
         std::thread::yield_now();
         work()

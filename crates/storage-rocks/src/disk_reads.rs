@@ -175,7 +175,7 @@ impl Request {
 /// Runs `wait` while another thread does the work of this one.
 fn off_worker(wait: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     let has_room = WAITING.fetch_add(1, Relaxed) < WAITING_MAX.load(Relaxed);
-    let result = if has_room { tokio::task::block_in_place(wait) } else { wait() };
+    let result = if has_room { base::long_polls::offer_worker(wait) } else { wait() };
     WAITING.fetch_sub(1, Relaxed);
     result
 }
