@@ -318,30 +318,4 @@ mod tests {
         let pauses = [1, 4, 8, 40].map(|threads| pause(LONG, threads, 4));
         assert_eq!(pauses, [PAUSE_MIN, PAUSE_MIN, LONG, 9 * LONG]);
     }
-
-    #[cfg(target_os = "linux")]
-    #[test]
-    fn short_polls_on_a_busy_core_do_not_pile_up_threads() {
-        static STARTED: AtomicUsize = AtomicUsize::new(0);
-        // SAFETY: zeros are an empty set, which outlives the calls.
-        unsafe {
-            let mut cores = std::mem::zeroed();
-            libc::CPU_SET(libc::sched_getcpu() as usize, &mut cores);
-            // New threads inherit it.
-            assert_eq!(libc::sched_setaffinity(0, size_of_val(&cores), &raw const cores), 0);
-        }
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(1)
-            .thread_name_fn(|| STARTED.fetch_add(1, Relaxed).to_string())
-            .build()
-            .unwrap();
-        let polling = runtime.spawn(async {
-            for _ in 0..2_000 {
-                offer_worker(|| ());
-                tokio::task::yield_now().await;
-            }
-        });
-        runtime.block_on(polling).unwrap();
-        assert!(STARTED.load(Relaxed) < 50, "{STARTED:?}");
-    }
 }

@@ -197,6 +197,33 @@ mod tests {
         reading.await.unwrap().unwrap();
     }
 
+    /// Polls of users leave their workers by the same function.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn quick_reads_on_a_busy_core_do_not_pile_up_threads() {
+        static STARTED: AtomicUsize = AtomicUsize::new(0);
+        // SAFETY: zeros are an empty set, which outlives the calls.
+        unsafe {
+            let mut cores = std::mem::zeroed();
+            libc::CPU_SET(libc::sched_getcpu() as usize, &mut cores);
+            // New threads inherit it.
+            assert_eq!(libc::sched_setaffinity(0, size_of_val(&cores), &raw const cores), 0);
+        }
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name_fn(|| STARTED.fetch_add(1, Relaxed).to_string())
+            .build()
+            .unwrap();
+        let reading = runtime.spawn(async {
+            for _ in 0..2_000 {
+                off_worker(|| Ok(())).unwrap();
+                tokio::task::yield_now().await;
+            }
+        });
+        runtime.block_on(reading).unwrap();
+        assert!(STARTED.load(Relaxed) < 50, "{STARTED:?}");
+    }
+
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn a_read_ends_with_its_file_and_reports_errors() {
         let mut file = tempfile::tempfile().unwrap();
