@@ -5,8 +5,9 @@ use std::time::Duration;
 use proto::RangeDescriptor;
 use server::placement::mover::Mover;
 use server::placement::plan::{Change, Move, Reason};
+use storage::MemEngine;
 
-use crate::support::{TestNode, three_nodes, until};
+use crate::support::{TestNode, join, three_nodes, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transfer_fails_if_another_node_than_its_target_is_elected() {
@@ -49,9 +50,50 @@ async fn transfers_to_a_quarantined_voter_do_not_keep_it_from_being_removed() {
     .await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_urgent_move_takes_the_leadership_while_a_follower_catches_up() {
+    let mut nodes = Vec::new();
+    for _ in 0..3 {
+        let (data, log) = MemEngine::pair();
+        let added = TestNode::start_on(data, log, |config| {
+            join(config, &nodes);
+            config.log_bytes_max = 128 << 10;
+        });
+        let added = added.await;
+        nodes.push(added);
+    }
+    let mut nodes = as_voters(nodes).await;
+    let (client, _connection) = nodes[0].connect().await;
+    // A log is kept only while it is smaller than its range.
+    let fill =
+        "CREATE TABLE t (v text); INSERT INTO t SELECT repeat('v', 1000) FROM generate_series(1, 4000)";
+    client.batch_execute(fill).await.expect("rows");
+    let stopped = nodes.remove(2).node;
+    let away = stopped.id();
+    stopped.drain(async {}).await.expect("a clean end");
+
+    let (mover, range) = led_range(&nodes).expect("a leaseholder");
+    let (leader, other): (Vec<_>, Vec<_>) =
+        nodes.iter().map(|test| test.node.store()).partition(|store| store.is_leading(range.id));
+    until("the follower lacks most of a long log", async || {
+        client.batch_execute("INSERT INTO t VALUES (repeat('v', 1000))").await.expect("a row");
+        leader[0].catching_up(range.id) == Some(away)
+    })
+    .await;
+    let change = Change::Leader { to: other[0].node() };
+    let step = |reason| Move { range: range.id, generation: range.generation, change, via: None, reason };
+    let refusal = Err(format!("its replica on node {} is catching up", away.0));
+    assert_eq!(mover.execute(&step(Reason::Leaders)).await, refusal);
+    assert_ne!(mover.execute(&step(Reason::Constraints)).await, refusal);
+}
+
 /// Three nodes that vote in one range.
 async fn three_voters() -> Vec<TestNode> {
-    let nodes = three_nodes(Duration::ZERO).await;
+    as_voters(three_nodes(Duration::ZERO).await).await
+}
+
+/// Waits until these three nodes vote in their range.
+async fn as_voters(nodes: Vec<TestNode>) -> Vec<TestNode> {
     until("the range has three voters", async || {
         led_range(&nodes).is_some_and(|(_, range)| replica::Members::of(&range).voters.len() == 3)
     })
