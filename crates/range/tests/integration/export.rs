@@ -193,12 +193,13 @@ async fn a_fast_consumer_does_not_cost_a_slower_one_its_changed_keys_when_memory
 async fn a_scan_that_finds_nothing_answers_after_some_steps() {
     let node = Node::new(&[], 8, 1 << 20);
     let before = node.later(SECOND);
-    for first in (0..1000).step_by(25) {
+    for first in (0..1500).step_by(25) {
         node.set(first..first + 25, "v").await;
     }
     let (mut rest, mut found) = (request(Span::all(), before, before.next()), Vec::new());
     node.page(&mut rest, &mut found).await.unwrap();
-    assert_eq!((found, rest.from.key), (Vec::new(), key(&name(255)).next()));
+    // It has 32 steps, and a step of a scan has four slices.
+    assert_eq!((found, rest.from.key), (Vec::new(), key(&name(32 * 4 * 8 - 1)).next()));
 }
 
 /// A scenario succeeds, and fails with the bug.
