@@ -47,6 +47,8 @@ const POLL: Duration = Duration::from_millis(50);
 const GRACE: Duration = Duration::from_millis(200);
 /// The maximum number of locks that the sessions of a process hold: they are in memory.
 const LOCKS_MAX: usize = 200_000;
+/// The claims that are dropped at the same time. Each takes a transaction, and a session may release all its locks at once.
+const DROPS_MAX: usize = 1_024;
 /// Attempts to change a row, with growing pauses, before the waiting sessions get the error. The pauses then
 /// stop growing, and the attempts to drop a claim go on.
 const ATTEMPTS_OF_WAITERS: u32 = 5;
@@ -66,6 +68,8 @@ pub struct Manager {
     records: LeaseRecords,
     /// Has one permit, for the task that writes the fence.
     fencing: Semaphore,
+    /// Has [`DROPS_MAX`] permits.
+    dropping: Semaphore,
     env: Env,
     pub(super) version: ClusterVersion,
     pub(super) waits: Arc<Waits>,
@@ -272,6 +276,7 @@ impl Manager {
             claims: Claims::new(coordinator.clone(), host.clone()),
             records: LeaseRecords::new(coordinator.clone(), host.clone()),
             fencing: Semaphore::new(1),
+            dropping: Semaphore::new(DROPS_MAX),
             env,
             version,
             waits,
@@ -444,7 +449,11 @@ impl Manager {
             let (wait, done) = match step {
                 Step::Stop => return,
                 Step::Linger(time) => (time, None),
-                Step::Change(needed) => (POLL, Some((needed, self.change_claim(key, needed).await))),
+                Step::Change(needed) => {
+                    let _permit = if needed.is_none() { self.dropping.acquire().await.ok() } else { None };
+                    // Boxed, so that a task which waits for its permit is small.
+                    (POLL, Some((needed, Box::pin(self.change_claim(key, needed)).await)))
+                }
             };
             let wait = match done {
                 None => wait,

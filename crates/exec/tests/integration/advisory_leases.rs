@@ -40,6 +40,8 @@ enum Fault {
 struct Faults {
     now: Fault,
     delayed: Option<Request>,
+    /// The requests that had to wait.
+    held_up: usize,
 }
 
 struct FaultySender(LocalKv, Arc<Mutex<Faults>>);
@@ -75,6 +77,9 @@ impl KvSender for FaultySender {
                 return Ok(Response::ReadLease(None));
             }
             self.strike(&request)?;
+            if self.is_cut_off() {
+                self.1.lock().held_up += 1;
+            }
             while self.is_cut_off() {
                 sleep(TICK).await;
             }
@@ -175,6 +180,21 @@ async fn holders_outlast_a_full_disk_a_short_outage_and_wrong_suspicions() {
     scene.world.advance(Duration::from_secs(60));
     holder.rows("UPDATE t SET v = 1").await;
     assert_eq!(rival.one(TRY).await, "f");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_release_of_many_locks_does_not_start_all_their_transactions_at_once() {
+    let (scene, mut holder) = Scene::new().await;
+    holder.rows("SELECT pg_advisory_lock(i) FROM generate_series(2, 1500) i").await;
+    holder.rows("SELECT pg_advisory_unlock_all()").await;
+    scene.set(Fault::CutOff);
+    scene.pass(1).await;
+    let held_up = scene.faults.lock().held_up;
+    assert!((1..1_100).contains(&held_up), "{held_up}");
+    scene.set(Fault::None);
+    scene.pass(1).await;
+    let taking = "SELECT bool_and(pg_try_advisory_lock(i)) FROM generate_series(1, 1500) i";
+    assert_eq!(scene.rival().await.one(taking).await, "t");
 }
 
 /// Whether a commit takes effect that was held up until another session had the lock.
