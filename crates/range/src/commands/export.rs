@@ -87,8 +87,8 @@ pub(crate) async fn answer(
         // Not `paced`: a page is too short to become bulk work by itself, and there are many at once.
         let is_bulk =
             steps > 0 || listed.as_ref().is_none_or(|list| list.keys.len() >= admission.bulk_keys());
-        // A scan seldom seeks, so a slice takes it a fraction of the time that paced work gets for a permit. On a busy node
-        // it would fall so far behind that the changed keys are dropped meanwhile, and the next export would scan too.
+        // Over keys with few versions, a slice takes a scan a fraction of the time that paced work gets for a permit. On a
+        // busy node it would last so long that the changed keys are dropped meanwhile, and the next export would scan too.
         let keys_max = if listed.is_some() { keys_max } else { admission.step_keys_max() };
         let permit = if is_bulk { Some(admission.turn().await) } else { None };
         let stepped = step(&promises.pass(reader.fork(), rest.upto), &rest, filter, listed, keys_max);

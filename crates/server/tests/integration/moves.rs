@@ -51,7 +51,7 @@ async fn transfers_to_a_quarantined_voter_do_not_keep_it_from_being_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_an_urgent_move_takes_the_leadership_while_a_follower_catches_up() {
+async fn only_an_urgent_move_of_a_leadership_is_tried_while_a_follower_catches_up() {
     let mut nodes = Vec::new();
     for _ in 0..3 {
         let (data, log) = MemEngine::pair();
