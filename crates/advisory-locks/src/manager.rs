@@ -47,7 +47,7 @@ const POLL: Duration = Duration::from_millis(50);
 const GRACE: Duration = Duration::from_millis(200);
 /// The maximum number of locks that the sessions of a process hold: they are in memory.
 const LOCKS_MAX: usize = 200_000;
-/// The claims that are dropped at the same time. Each takes a transaction, and a session may release all its locks at once.
+/// The unused claims that are dropped at the same time. Each takes a transaction, and a session may release all its locks at once.
 const DROPS_MAX: usize = 1_024;
 /// Attempts to change a row, with growing pauses, before the waiting sessions get the error. The pauses then
 /// stop growing, and the attempts to drop a claim go on.
@@ -450,7 +450,17 @@ impl Manager {
                 Step::Stop => return,
                 Step::Linger(time) => (time, None),
                 Step::Change(needed) => {
-                    let _permit = if needed.is_none() { self.dropping.acquire().await.ok() } else { None };
+                    // Only a drop that nobody waits for stands in the queue.
+                    let is_unwanted = |entry: &mut Entry| entry.waiters.is_empty() && !entry.has_rivals();
+                    let _permit = if needed.is_none() && self.with(key, is_unwanted) == Some(true) {
+                        tokio::select! {
+                            biased;
+                            permit = self.dropping.acquire() => permit.ok(),
+                            () = changed.notified() => continue,
+                        }
+                    } else {
+                        None
+                    };
                     // Boxed, so that a task which waits for its permit is small.
                     (POLL, Some((needed, Box::pin(self.change_claim(key, needed)).await)))
                 }

@@ -8,7 +8,7 @@ use base::NodeId;
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, Request, Response};
 use range::LocalKv;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::support::{Client, World};
 
@@ -31,6 +31,8 @@ enum Fault {
     CutOff,
     /// The same from the next write on.
     CutOffAtWrite,
+    /// Requests that wait go on waiting, and new ones pass.
+    Stuck,
     FullDisk,
     /// A write is kept in [`Faults::delayed`], and its outcome stays unknown.
     DelayedWrite,
@@ -53,7 +55,7 @@ impl FaultySender {
         }
         let mut faults = self.1.lock();
         match faults.now {
-            Fault::None | Fault::CutOff => {}
+            Fault::None | Fault::CutOff | Fault::Stuck => {}
             Fault::CutOffAtWrite => faults.now = Fault::CutOff,
             Fault::DelayedWrite if faults.delayed.is_none() => {
                 faults.delayed = Some(request.clone());
@@ -79,9 +81,9 @@ impl KvSender for FaultySender {
             self.strike(&request)?;
             if self.is_cut_off() {
                 self.1.lock().held_up += 1;
-            }
-            while self.is_cut_off() {
-                sleep(TICK).await;
+                while matches!(self.1.lock().now, Fault::CutOff | Fault::Stuck) {
+                    sleep(TICK).await;
+                }
             }
             self.0.send(request).await
         })
@@ -186,11 +188,18 @@ async fn holders_outlast_a_full_disk_a_short_outage_and_wrong_suspicions() {
 async fn the_release_of_many_locks_does_not_start_all_their_transactions_at_once() {
     let (scene, mut holder) = Scene::new().await;
     holder.rows("SELECT pg_advisory_lock(i) FROM generate_series(2, 1500) i").await;
-    holder.rows("SELECT pg_advisory_unlock_all()").await;
+    holder.rows("SELECT pg_advisory_unlock(i) FROM generate_series(2, 1500) i").await;
     scene.set(Fault::CutOff);
     scene.pass(1).await;
     let held_up = scene.faults.lock().held_up;
-    assert!((1..1_100).contains(&held_up), "{held_up}");
+    assert!((1_024..1_100).contains(&held_up), "{held_up}");
+
+    // The drop of this lock is the last in the queue, and must leave it.
+    scene.set(Fault::Stuck);
+    holder.rows("SELECT pg_advisory_unlock(1)").await;
+    scene.pass(1).await;
+    assert_eq!(timeout(Duration::from_secs(1), holder.one(TRY)).await.expect("an answer"), "t");
+    holder.rows("SELECT pg_advisory_unlock(1)").await;
     scene.set(Fault::None);
     scene.pass(1).await;
     let taking = "SELECT bool_and(pg_try_advisory_lock(i)) FROM generate_series(1, 1500) i";
