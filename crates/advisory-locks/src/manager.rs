@@ -28,7 +28,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use lock_waits::{Blocker, Extent, Hindrance, Holders, Lock, Party, Waits};
 use parking_lot::Mutex;
-use tokio::sync::{Notify, Semaphore, oneshot};
+use tokio::sync::{Notify, Semaphore, SemaphorePermit, oneshot};
 use tokio::time::Instant;
 use txn::Coordinator;
 
@@ -182,7 +182,7 @@ impl Entry {
         !self.unsure && self.needed() == self.claim
     }
 
-    /// Whether a settled entry can be removed.
+    /// Whether nobody has or wants the lock. Such an entry is removed once it is settled.
     fn is_unused(&self) -> bool {
         self.claim.is_none() && self.waiters.is_empty() && self.contest.is_none()
     }
@@ -450,16 +450,10 @@ impl Manager {
                 Step::Stop => return,
                 Step::Linger(time) => (time, None),
                 Step::Change(needed) => {
-                    // Only a drop that nobody waits for stands in the queue.
-                    let is_unwanted = |entry: &mut Entry| entry.waiters.is_empty() && !entry.has_rivals();
-                    let _permit = if needed.is_none() && self.with(key, is_unwanted) == Some(true) {
-                        tokio::select! {
-                            biased;
-                            permit = self.dropping.acquire() => permit.ok(),
-                            () = changed.notified() => continue,
-                        }
-                    } else {
-                        None
+                    let _permit = tokio::select! {
+                        biased;
+                        permit = self.permit_for(key, needed) => permit,
+                        () = changed.notified() => continue,
                     };
                     // Boxed, so that a task which waits for its permit is small.
                     (POLL, Some((needed, Box::pin(self.change_claim(key, needed)).await)))
@@ -497,6 +491,12 @@ impl Manager {
                 last = LastEvent::Pause;
             }
         }
+    }
+
+    /// The drop of a claim that no session of any node wants waits for a permit. Other changes need none.
+    async fn permit_for(&self, key: LockKey, needed: Option<Mode>) -> Option<SemaphorePermit<'_>> {
+        let can_wait = needed.is_none() && self.with(key, |entry| entry.is_unused())?;
+        if can_wait { self.dropping.acquire().await.ok() } else { None }
     }
 
     /// Changes the row, and notes what it grants then. Returns `false` if the claim of another node is in the way.
