@@ -8,6 +8,7 @@ use base::NodeId;
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, Request, Response};
 use range::LocalKv;
+use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::support::{Client, World};
@@ -187,6 +188,9 @@ async fn holders_outlast_a_full_disk_a_short_outage_and_wrong_suspicions() {
 #[tokio::test(start_paused = true)]
 async fn the_release_of_many_locks_does_not_start_all_their_transactions_at_once() {
     let (scene, mut holder) = Scene::new().await;
+    let mut rival = scene.rival().await;
+    let database: u32 = holder.one("SELECT database FROM pg_locks WHERE objid = 1").await.parse().unwrap();
+    holder.rows("SELECT pg_advisory_lock(0)").await;
     holder.rows("SELECT pg_advisory_lock(i) FROM generate_series(2, 1500) i").await;
     holder.rows("SELECT pg_advisory_unlock(i) FROM generate_series(2, 1500) i").await;
     scene.set(Fault::CutOff);
@@ -194,16 +198,22 @@ async fn the_release_of_many_locks_does_not_start_all_their_transactions_at_once
     let held_up = scene.faults.lock().held_up;
     assert!((1_024..1_100).contains(&held_up), "{held_up}");
 
-    // The drop of this lock is the last in the queue, and must leave it.
+    // The drops of these locks are the last in the queue. Each must leave it when a session here or elsewhere asks.
     scene.set(Fault::Stuck);
-    holder.rows("SELECT pg_advisory_unlock(1)").await;
+    holder.rows("SELECT pg_advisory_unlock(0), pg_advisory_unlock(1)").await;
     scene.pass(1).await;
     assert_eq!(timeout(Duration::from_secs(1), holder.one(TRY)).await.expect("an answer"), "t");
     holder.rows("SELECT pg_advisory_unlock(1)").await;
+    assert_eq!(rival.one("SELECT pg_try_advisory_lock(0)").await, "f");
+    let request = json!({"ticket": 1, "pid": 1, "mode": "Exclusive", "no_wait": false});
+    let announcement = json!({"node": 2, "key": [database, false, 0], "requests": [request]});
+    scene.world.node.hear_advisory_requests(serde_json::from_value(announcement).unwrap());
+    assert_eq!(rival.one("SELECT pg_try_advisory_lock(0)").await, "t");
+
     scene.set(Fault::None);
     scene.pass(1).await;
     let taking = "SELECT bool_and(pg_try_advisory_lock(i)) FROM generate_series(1, 1500) i";
-    assert_eq!(scene.rival().await.one(taking).await, "t");
+    assert_eq!(rival.one(taking).await, "t");
 }
 
 /// Whether a commit takes effect that was held up until another session had the lock.
