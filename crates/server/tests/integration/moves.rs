@@ -1,17 +1,15 @@
 //! Moves of ranges that do not end as planned.
 
-use std::time::Duration;
-
 use proto::RangeDescriptor;
+use server::Config;
 use server::placement::mover::Mover;
 use server::placement::plan::{Change, Move, Reason};
-use storage::MemEngine;
 
-use crate::support::{TestNode, join, three_nodes, until};
+use crate::support::{TestNode, three_nodes, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transfer_fails_if_another_node_than_its_target_is_elected() {
-    let mut nodes = three_voters().await;
+    let mut nodes = three_voters(|_| {}).await;
     let stopped = nodes.remove(2).node;
     let to = stopped.id();
     stopped.drain(async {}).await.expect("a clean end");
@@ -29,7 +27,7 @@ async fn a_transfer_fails_if_another_node_than_its_target_is_elected() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transfers_to_a_quarantined_voter_do_not_keep_it_from_being_removed() {
-    let nodes = three_voters().await;
+    let nodes = three_voters(|_| {}).await;
     let (mover, range) = led_range(&nodes).expect("a leaseholder");
     let (leader, damaged): (Vec<_>, Vec<_>) =
         nodes.iter().map(|test| test.node.store()).partition(|store| store.is_leading(range.id));
@@ -52,17 +50,7 @@ async fn transfers_to_a_quarantined_voter_do_not_keep_it_from_being_removed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_an_urgent_move_of_a_leadership_is_tried_while_a_follower_catches_up() {
-    let mut nodes = Vec::new();
-    for _ in 0..3 {
-        let (data, log) = MemEngine::pair();
-        let added = TestNode::start_on(data, log, |config| {
-            join(config, &nodes);
-            config.log_bytes_max = 128 << 10;
-        });
-        let added = added.await;
-        nodes.push(added);
-    }
-    let mut nodes = as_voters(nodes).await;
+    let mut nodes = three_voters(|config| config.log_bytes_max = 128 << 10).await;
     let (client, _connection) = nodes[0].connect().await;
     // A log is kept only while it is smaller than its range.
     let fill =
@@ -88,12 +76,8 @@ async fn only_an_urgent_move_of_a_leadership_is_tried_while_a_follower_catches_u
 }
 
 /// Three nodes that vote in one range.
-async fn three_voters() -> Vec<TestNode> {
-    as_voters(three_nodes(Duration::ZERO).await).await
-}
-
-/// Waits until these three nodes vote in their range.
-async fn as_voters(nodes: Vec<TestNode>) -> Vec<TestNode> {
+async fn three_voters(adjust: impl Fn(&mut Config)) -> Vec<TestNode> {
+    let nodes = three_nodes(adjust).await;
     until("the range has three voters", async || {
         led_range(&nodes).is_some_and(|(_, range)| replica::Members::of(&range).voters.len() == 3)
     })

@@ -16,7 +16,7 @@ use crate::support::{SOON, TestNode, add_node, join, three_nodes, until};
 
 /// Three nodes with one range, which the first one leads, and a client of the first one.
 async fn three(check_interval: Duration) -> (Vec<TestNode>, Client) {
-    let nodes = three_nodes(check_interval).await;
+    let nodes = three_nodes(|config| config.check_interval = check_interval).await;
     let (client, _) = nodes[0].connect().await;
     let table =
         "CREATE TABLE t (name text PRIMARY KEY, n int UNIQUE, m int); INSERT INTO t VALUES ('secret', 1, 1)";
@@ -81,7 +81,7 @@ async fn the_background_check_has_a_leader_rebuilt_that_differs() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_non_voter_that_differs_is_rebuilt() {
     let (mut nodes, client) = three(Duration::ZERO).await;
-    add_node(&mut nodes, Duration::ZERO).await;
+    add_node(&mut nodes, |_| {}).await;
     let zone = "ALTER RANGE default CONFIGURE ZONE USING num_replicas = 4, num_voters = 3";
     client.batch_execute(zone).await.unwrap();
     let check_rows = async || {

@@ -130,21 +130,21 @@ pub async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
 }
 
 /// Starts a cluster, or adds a node to it.
-pub async fn add_node(nodes: &mut Vec<TestNode>, check_interval: Duration) {
+pub async fn add_node(nodes: &mut Vec<TestNode>, adjust: impl FnOnce(&mut Config)) {
     let (data, log) = MemEngine::pair();
     let adjust = |config: &mut Config| {
         join(config, nodes);
-        config.check_interval = check_interval;
+        adjust(config);
     };
     let added = TestNode::start_on(data, log, adjust).await;
     nodes.push(added);
 }
 
 /// A cluster of three nodes. Its range may not have all its replicas yet.
-pub async fn three_nodes(check_interval: Duration) -> Vec<TestNode> {
+pub async fn three_nodes(adjust: impl Fn(&mut Config)) -> Vec<TestNode> {
     let mut nodes = Vec::new();
     for _ in 0..3 {
-        add_node(&mut nodes, check_interval).await;
+        add_node(&mut nodes, &adjust).await;
     }
     nodes
 }
