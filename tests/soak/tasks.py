@@ -26,6 +26,7 @@ class Pulse:
         self.count = 0
         self._last = journal.now()
         self._longest = 0.0
+        self._extension = 0.0
         self._is_reported = False
         self._lock = threading.Lock()
 
@@ -33,7 +34,13 @@ class Pulse:
         with self._lock:
             self._measure()
             self.count += count
-            self._last, self._is_reported = self.journal.now(), False
+            self._last, self._extension, self._is_reported = self.journal.now(), 0.0, False
+
+    def extend(self, seconds: float) -> None:
+        """Lets the current gap be so much longer."""
+        with self._lock:
+            self._measure()
+            self._extension = seconds
 
     @property
     def is_overdue(self) -> bool:
@@ -47,11 +54,11 @@ class Pulse:
             return round(longest, 2)
 
     def _measure(self) -> None:
-        gap = self.journal.now() - self._last
+        gap, allowed = self.journal.now() - self._last, self.gap_max + self._extension
         self._longest = max(self._longest, gap)
-        if gap > self.gap_max and not self._is_reported:
+        if gap > allowed and not self._is_reported:
             self._is_reported = True
-            self.journal.found(f"{self.name}: no success for {gap:.0f} s after {clock(self._last)}; at most {self.gap_max:.0f} s are allowed")
+            self.journal.found(f"{self.name}: no success for {gap:.0f} s after {clock(self._last)}; at most {allowed:.0f} s are allowed")
 
 
 @dataclasses.dataclass
@@ -91,12 +98,16 @@ class Tasks:
         def work() -> None:
             pause = task.pause_at(self.journal.now())
             while not self.stop.wait(pause):
+                began = self.journal.now()
                 is_done = self._attempt(task)
                 pause = task.pause_at(self.journal.now()) if is_done else min(task.pause, RETRY_AFTER)
                 if is_done:
                     pulse.beat()
                     self._interrupted.discard(pulse)
-                elif task.is_long:
+                elif task.is_long and pulse not in self._interrupted:
+                    # `within` is the time for one attempt. Faults come more often than a long step takes, and it may
+                    # tell of one only at its end. So the first attempt is usually lost, and its time does not count.
+                    pulse.extend(self.journal.now() - began)
                     self._interrupted.add(pulse)
 
         self._threads.append((task, spawn(work)))

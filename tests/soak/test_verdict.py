@@ -154,6 +154,25 @@ def test_faults_wait_for_a_long_step_that_is_repeated_until_it_is_overdue(journa
     assert needs == [False, True, False, True, False]
 
 
+@pytest.mark.parametrize(
+    "seconds, is_long, fails",
+    [([90, 90], True, False), ([90, 90], False, True), ([110, 1], True, True), ([90, 110], True, True), ([90, 60, 60], True, True)],
+)
+def test_a_long_step_gets_back_the_time_of_its_first_interrupted_attempt(journal, seconds, is_long, fails):
+    tasks, left = Tasks(journal, patience=1), list(seconds)
+
+    def step():
+        journal.began -= left.pop(0)
+        if left:
+            raise NotYet
+        tasks.stop.set()
+
+    tasks.repeat(Task("check", step, pause=0, within=100, is_long=is_long))
+    tasks.stop.wait()
+    tasks.finish()
+    assert journal.has_findings == fails
+
+
 def test_a_gap_fails_once_and_before_its_end(journal, tmp_path):
     pulse = Tasks(journal, patience=2).pulse("writes", within=100)
     journal.began -= 150
