@@ -82,20 +82,3 @@ impl Ddl<'_> {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use catalog::generated_names::object_name;
-
-    use super::*;
-
-    #[test]
-    fn names_are_generated_and_cut_as_in_postgres() {
-        assert_eq!(object_name("t", None, "pkey"), "t_pkey");
-        assert_eq!(object_name("t", Some("a_b"), "key"), "t_a_b_key");
-        let long = "x".repeat(80);
-        let name = object_name(&long, Some("col"), "idx");
-        assert_eq!((name.len(), name.ends_with("_col_idx")), (63, true));
-        assert_eq!(choose("t", Some("a"), "seq", |n| n == "t_a_seq"), "t_a_seq1");
-    }
-}

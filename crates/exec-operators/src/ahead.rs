@@ -35,7 +35,7 @@ pub(super) fn is_limited(cx: &Cx<'_>) -> bool {
 
 /// For how many tasks an operator reads ahead.
 #[derive(Default)]
-pub(super) struct Window {
+pub struct Window {
     /// 0 before the first window.
     size: usize,
     /// The tasks that are left of it, with the current one.
@@ -244,32 +244,5 @@ pub(super) async fn begin_together(mut sources: Vec<&Plan>, cx: &mut Cx<'_>) {
             return;
         }
         sources = lacking;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The windows for 2,000 tasks, if a batch has room for the reads of so many.
-    fn windows(rows_wanted: u64, room: usize) -> Vec<usize> {
-        let (mut window, mut sizes, mut known) = (Window::default(), Vec::new(), 0);
-        for at in 0..2000 {
-            window.advance();
-            if at >= known {
-                let size = window.miss(2000 - at, rows_wanted);
-                known = at + size.min(room);
-                sizes.push(size);
-            }
-        }
-        sizes
-    }
-
-    #[test]
-    fn windows_grow_below_a_limit_and_shrink_if_they_do_not_fit() {
-        assert_eq!(windows(u64::MAX, usize::MAX), [1024, 976]);
-        assert_eq!(windows(1, usize::MAX), [32, 128, 512, 1024, 304]);
-        let tight = windows(u64::MAX, 1);
-        assert!(tight.iter().sum::<usize>() < 20 * tight.len(), "{tight:?}");
     }
 }

@@ -84,6 +84,7 @@ use sql::plan::{Pace, Plan, PlanKind};
 use sql_eval::join::ColumnFilter;
 use sql_eval::{EvalContext, Expr};
 
+pub use ahead::Window as ReadAheadWindow;
 pub use as_owner::AsOwner;
 pub use calls_ahead::RoundsAhead;
 pub use context::{Cx, StatementState, eval_rows};

@@ -18,7 +18,7 @@ pub(crate) fn block_bytes(work_mem: u64) -> usize {
 }
 
 /// Appends a row, with its length.
-pub(crate) fn put_row(row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
+pub fn put_row(row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
     row.iter().try_for_each(|datum| put(datum, out))?;
@@ -43,7 +43,7 @@ pub(crate) fn take_rows(mut bytes: &[u8], width: usize) -> Result<Batch> {
 }
 
 /// Decodes a row from [`put_row`], without the length.
-pub(crate) fn take_row(mut bytes: &[u8]) -> Result<Vec<Datum>> {
+pub fn take_row(mut bytes: &[u8]) -> Result<Vec<Datum>> {
     let mut row = Vec::new();
     while !bytes.is_empty() {
         row.push(take(&mut bytes)?);
@@ -191,34 +191,4 @@ fn take(bytes: &mut &[u8]) -> Result<Datum> {
         }
         _ => return Err(corrupt()),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rows_survive_encoding() {
-        let row = vec![
-            Datum::Null,
-            Datum::Bool(true),
-            Datum::Int2(-3),
-            Datum::Int8(i64::MIN),
-            Datum::Float8(1.5),
-            Datum::Numeric(Numeric::Small { mantissa: -150, scale: 2 }),
-            Datum::Numeric(Numeric::NaN),
-            Datum::text("ünï"),
-            Datum::bytea(vec![0, 1, 255]),
-            Datum::TimeTz(5, -3600),
-            Datum::Uuid([7; 16]),
-            Datum::array(Type::Int4, vec![Datum::Int4(1), Datum::Null]),
-            Datum::record(vec![Datum::Int4(1), Datum::text("a")], vec![Type::Int4, Type::Unknown]),
-        ];
-        let mut bytes = Vec::new();
-        put_row(&row, &mut bytes).expect("fits");
-        assert_eq!(take_row(&bytes[4..]).expect("reads"), row);
-        for cut in 5..bytes.len() {
-            assert!(take_row(&bytes[4..cut]).map_or(true, |short| short.len() < row.len()));
-        }
-    }
 }

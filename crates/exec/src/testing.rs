@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use catalog::{SessionCatalog, encoding, keys};
-use datum::Result;
+use datum::{Datum, Result};
+use exec_state::node::DigestKey;
 use exec_state::{Node, sequence, temporary};
 use proto::BoxFuture;
 use sql::statement::CopyOptions;
 
 use crate::copy::reader::Reader;
+use crate::session::replay::digest::Digest;
 
 /// Gives the node a history in memory. Nothing samples it, or ends its intervals.
 pub fn keep_history(node: &Node) {
@@ -117,4 +119,11 @@ pub fn copy_rows<'a>(
     };
     let ended = cut();
     (rows, ended)
+}
+
+/// The digest that a replay compares for a result with these rows.
+pub fn digest_of_rows(key: DigestKey, rows: &[&[Datum]]) -> u128 {
+    let mut digest = Digest::new(key);
+    rows.iter().for_each(|row| digest.row(row));
+    digest.value()
 }

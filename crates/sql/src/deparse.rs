@@ -347,6 +347,3 @@ pub fn foreign_key(
     }
     out + deferrability(key.deferrable, key.initially_deferred)
 }
-
-#[cfg(test)]
-mod tests;

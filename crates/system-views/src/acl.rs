@@ -132,15 +132,19 @@ fn role_oid(snapshot: &Snapshot, name: &str) -> Result<u32> {
     found.ok_or_else(|| Error::new(sqlstate::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist")))
 }
 
+/// An item of an access control list, with the names of its roles.
 #[derive(Debug, PartialEq)]
-struct ParsedItem {
-    grantee: String,
-    grantor: String,
+pub struct ParsedItem {
+    /// Empty for PUBLIC.
+    pub grantee: String,
+    /// The role that has granted the privileges.
+    pub grantor: String,
     /// The name of each privilege, and its grant option.
-    privileges: Vec<(&'static str, bool)>,
+    pub privileges: Vec<(&'static str, bool)>,
 }
 
-fn parse(text: &str) -> Option<ParsedItem> {
+/// Reads `grantee=privileges/grantor`. Returns `None` for any other text.
+pub fn parse(text: &str) -> Option<ParsedItem> {
     let (grantee, rest) = split_name(text)?;
     let (letters, rest) = rest.strip_prefix('=')?.split_once('/')?;
     let (grantor, _) = split_name(rest).filter(|(name, rest)| !name.is_empty() && rest.is_empty())?;
@@ -169,24 +173,5 @@ fn split_name(text: &str) -> Option<(String, &str)> {
         let Some(more) = after.strip_prefix('"') else { return Some((name, after)) };
         name.push('"');
         rest = more;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn quoted_names_may_contain_the_separators() {
-        let (grantee, grantor) = ("a=\"b".to_owned(), "c/d".to_owned());
-        let privileges = vec![("SELECT", true), ("UPDATE", false)];
-        assert_eq!(parse(r#""a=""b"=r*w/"c/d""#), Some(ParsedItem { grantee, grantor, privileges }));
-    }
-
-    #[test]
-    fn malformed_items_are_refused() {
-        for text in ["", "a", "a=r", "a=r/", "a=*/b", "a=z/b", "\"a=r/b", "a=r/b c", "é=r/b"] {
-            assert_eq!(parse(text), None, "{text}");
-        }
     }
 }

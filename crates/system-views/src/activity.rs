@@ -93,21 +93,11 @@ fn gssapi(ctx: &VirtualContext<'_>) -> Result<Batch> {
 }
 
 /// The address and port of a peer. A local peer has no address, and port -1.
-fn split_peer(peer: &str) -> (Option<&str>, i32) {
+pub fn split_peer(peer: &str) -> (Option<&str>, i32) {
     match peer.rsplit_once(':') {
         Some((address, port)) => {
             (Some(address.trim_start_matches('[').trim_end_matches(']')), port.parse().unwrap_or(-1))
         }
         None => (None, -1),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn peers_are_split() {
-        assert_eq!(super::split_peer("127.0.0.1:5000"), (Some("127.0.0.1"), 5000));
-        assert_eq!(super::split_peer("[::1]:5000"), (Some("::1"), 5000));
-        assert_eq!(super::split_peer("local"), (None, -1));
     }
 }

@@ -291,35 +291,17 @@ impl<'l> UniqueIndex<'l> {
     }
 }
 
-fn random_marker(key: &Key, value: &[u8; 16]) -> Option<Key> {
+/// The marker of a random UUID, in the region of `key`.
+pub fn random_marker(key: &Key, value: &[u8; 16]) -> Option<Key> {
     Marker::Random.beside(key, &datum::stored_hash(value).to_be_bytes())
 }
 
-fn serial_marker(key: &Key, index: IndexId, value: i64) -> Option<Key> {
+/// The marker of the block that contains this value of a serial column, in the region of `key`.
+pub fn serial_marker(key: &Key, index: IndexId, value: i64) -> Option<Key> {
     let name = [index.to_be_bytes().as_slice(), (value >> BLOCK_BITS).to_be_bytes().as_slice()].concat();
     Marker::Serial.beside(key, &name)
 }
 
 fn is_integer(ty: Type) -> bool {
     matches!(ty, Type::Int2 | Type::Int4 | Type::Int8)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn markers_keep_their_bytes() {
-        let key = catalog::RegionPlace::Rows(3).in_database(DescriptorId(7)).prefix(9, Some(1));
-        let prefix: &[u8] = b"\x04\x00\x00\x00\x07\x80\x00\x00\x20\x00\x03\x00\x00\x00\x09\x00\x00\x00\x00";
-        let cases: [(Option<Key>, &[u8]); 4] = [
-            (serial_marker(&key, 1, 5 * 1024), b"s\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x05"),
-            (random_marker(&key, &[7; 16]), b"r\x91\xc9\x4a\xd5\x9f\x84\xe4\x3f"),
-            (Marker::Moved.beside(&key, b"x"), b"mx"),
-            (Marker::Gate.beside(&key, b"x"), b"gx"),
-        ];
-        for (marker, rest) in cases {
-            assert_eq!(marker.unwrap().as_bytes(), [prefix, rest].concat().as_slice());
-        }
-    }
 }

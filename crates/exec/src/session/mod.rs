@@ -29,7 +29,7 @@ mod portal;
 mod portal_rows;
 mod prepared_statements;
 mod privileges;
-mod replay;
+pub(crate) mod replay;
 mod replica;
 mod replica_identity;
 mod replication;

@@ -10,19 +10,7 @@ use catalog::{ColumnId, DescriptorId};
 const SCHEMAS: f64 = 4.0;
 
 /// The distinct values of a column, if it is the schema in a system table.
-pub(super) fn schema_values(table: DescriptorId, column: ColumnId) -> Option<f64> {
+pub fn schema_values(table: DescriptorId, column: ColumnId) -> Option<f64> {
     let column = TableKeys::of(table)?.at(column.checked_sub(1)? as usize)?;
     column.key.is_schema().then_some(SCHEMAS)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_schema_has_few_values() {
-        let class = catalog::system::tables().find(|table| table.name == "pg_class").expect("it exists");
-        let few = class.columns.iter().filter(|column| schema_values(class.id, column.id).is_some());
-        assert_eq!(few.map(|column| column.name.as_str()).collect::<Vec<_>>(), ["relnamespace"]);
-    }
 }

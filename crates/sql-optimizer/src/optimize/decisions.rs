@@ -17,7 +17,7 @@ use super::lower::Lowering;
 use crate::plan::Pin;
 
 /// Each decision with its topic. Those of a statement on one table need no allocation.
-pub(crate) type Log = SmallVec<[(u8, u64); 6]>;
+pub(crate) type Log = SmallVec<(u8, u64), 6>;
 
 /// What a decision is about. Pins store these numbers, so a new topic comes last.
 #[derive(Clone, Copy)]

@@ -84,8 +84,10 @@ use sql_eval::expr::Session;
 use sql_eval::{EvalContext, Expr};
 use sql_parser::stack::with_stack;
 
+pub use self::catalog_estimates::schema_values;
 pub(crate) use self::decisions::Log;
 pub use self::implication::implies;
+pub use self::occurrences::Occurrences;
 pub use self::partition_choice::Choice;
 pub(crate) use self::partition_choice::Outline;
 pub(crate) use self::sargs::as_key;

@@ -12,14 +12,14 @@ base::threshold! {
 
 /// The counts for the first columns of a statement. It stays empty for a small statement, which so allocates nothing.
 #[derive(Default)]
-pub(super) struct Occurrences {
+pub struct Occurrences {
     by_column: Vec<u32>,
     by_origin: HashMap<Option<(DescriptorId, u32)>, u32>,
 }
 
 impl Occurrences {
     /// How many columns before this one have its origin. Between two calls, `cols` may only grow.
-    pub(super) fn before(&mut self, cols: &[ColMeta], id: ColId) -> u32 {
+    pub fn before(&mut self, cols: &[ColMeta], id: ColId) -> u32 {
         let at = id as usize;
         let Some(own) = cols.get(at) else { return 0 };
         if at < RECOUNTED_COLUMNS.get() {
@@ -31,24 +31,5 @@ impl Occurrences {
             *count += 1;
         }
         self.by_column[at]
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use datum::Type;
-
-    use super::*;
-
-    /// To count anew for each of these columns would take 40 billion steps.
-    #[test]
-    fn the_uses_of_tables_are_numbered_in_linear_time() {
-        let (mut occurrences, mut cols) = (Occurrences::default(), Vec::new());
-        for id in 0..200_000_u32 {
-            let origin = Some((DescriptorId(id % 3), 1));
-            cols.push(ColMeta { name: String::new(), ty: Type::Int4.into(), origin, fields: None });
-            assert_eq!(occurrences.before(&cols, id), id / 3);
-        }
-        assert!((0..200_000_u32).rev().all(|id| occurrences.before(&cols, id) == id / 3));
     }
 }

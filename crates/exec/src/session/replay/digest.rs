@@ -68,7 +68,7 @@ impl Digest {
         self.row(row);
     }
 
-    fn row(&mut self, row: &[Datum]) {
+    pub fn row(&mut self, row: &[Datum]) {
         self.begin(b'D');
         let mut scratch = std::mem::take(&mut self.scratch);
         scratch.clear();
@@ -114,31 +114,5 @@ impl Digest {
                 self.bytes(format!("{:?}", error.fields()).as_bytes());
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use datum::Numeric;
-
-    use super::*;
-
-    fn of<const N: usize>(rows: [&[Datum]; N]) -> u128 {
-        let mut digest = Digest::new(DigestKey(7));
-        rows.iter().for_each(|row| digest.row(row));
-        digest.value()
-    }
-
-    #[test]
-    fn results_with_different_text_have_different_digests() {
-        let numeric = |text: &str| [Datum::Numeric(Numeric::parse(text).unwrap())];
-        let (one, two, both) = ([Datum::Int4(1)], [Datum::Int4(2)], [Datum::Int4(1), Datum::Int4(2)]);
-        // Equal values with different text.
-        assert_ne!(of([&numeric("1.0")]), of([&numeric("1.00")]));
-        // The order and boundaries of rows, NULL and the empty text.
-        assert_ne!(of([&one, &two]), of([&two, &one]));
-        assert_ne!(of([&both]), of([&one, &two]));
-        assert_ne!(of([&[Datum::Null]]), of([&[Datum::text("")]]));
-        assert_eq!(of([&one]), of([&one]));
     }
 }

@@ -20,7 +20,7 @@
 //! | [`exec_state::rmw_prediction`], [`exec_state::hot_rows`] | prevent conflicts that a replay cannot settle |
 
 mod copy;
-mod digest;
+pub(crate) mod digest;
 mod doomed;
 mod log;
 mod recorder;

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use catalog::system;
-
-use super::TABLES;
+use system_views::TABLES;
 
 #[test]
 fn each_system_table_has_one_source_of_rows() {

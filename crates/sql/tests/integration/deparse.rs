@@ -1,4 +1,6 @@
-use super::*;
+//! Expressions and views are printed as PostgreSQL prints them.
+
+use sql::deparse::{Style, reprint, view};
 
 fn both(text: &str) -> (String, String) {
     let style = |pretty| Style { pretty, indent: false, names: None };
