@@ -3,16 +3,12 @@
 import dataclasses
 import fcntl
 import json
-import os
 import pathlib
 import shutil
 import subprocess
 import sys
 
-from harness import Missing, cache_dir, conda_forge
-
-# The version of Node.js that is installed if the one on the PATH is too old.
-NODE = 24
+from harness import Missing, cache_dir, conda_forge, require_node_js
 
 
 @dataclasses.dataclass(frozen=True)
@@ -43,8 +39,6 @@ class Npm:
     """A `node_modules` directory. No install script runs: they compile drivers of other databases, or report the installation."""
 
     packages: list[str]
-    # The oldest major version of Node.js that the packages accept.
-    node: int = 20
     # Other versions for some of their dependencies.
     overrides: dict[str, str] = dataclasses.field(default_factory=dict)
     # More options of `npm install`.
@@ -52,17 +46,11 @@ class Npm:
 
     def install(self, directory: pathlib.Path) -> None:
         (directory / "package.json").write_text(json.dumps({"private": True, "overrides": self.overrides}))
-        version = subprocess.check_output(["node", "--version"], text=True)
-        if int(version.lstrip("v").split(".")[0]) < self.node:
-            # The commands of the application have this directory first on their PATH.
-            (directory / "bin").symlink_to(conda_forge.install(f"nodejs-{NODE}", [f"nodejs={NODE}"], f"Node.js {self.node} or later"))
-        env = os.environ | {"PATH": f"{directory / 'bin'}{os.pathsep}{os.environ['PATH']}"}
         options = ["--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts", "--save-exact", *self.options]
-        subprocess.run(["npm", "install", *options, *self.packages], cwd=directory, env=env, check=True)
+        subprocess.run(["npm", "install", *options, *self.packages], cwd=directory, check=True)
 
     def check(self) -> None:
-        if not shutil.which("node"):
-            raise Missing("needs Node.js on the PATH")
+        require_node_js()
 
 
 @dataclasses.dataclass(frozen=True)

@@ -72,7 +72,7 @@ def container(tmp_path):
             connection.request("PUT", "/shop/vault?restype=container", headers=headers | {"authorization": f"SharedKey shop:{signature}"})
             assert connection.getresponse().status == 201
 
-    azurite = install("azurite", Npm(["azurite@3.37.0"])) / "node_modules/.bin/azurite-blob"
+    azurite = install("azurite", Npm(["azurite@3.38.0"])) / "node_modules/.bin/azurite-blob"
     command = [shutil.which("node"), azurite, "--blobHost", "127.0.0.1", "--blobPort", "{port}", "--inMemoryPersistence", "--disableTelemetry", "--silent"]
     with server(command, tmp_path, {"AZURITE_ACCOUNTS": f"shop:{AZURE_KEY}"}, create) as addr:
         yield f"azure-blob://vault/backups?AZURE_ACCOUNT_NAME=shop&AZURE_ACCOUNT_KEY={AZURE_KEY}&AZURE_ENDPOINT=http://{addr}/shop"

@@ -11,7 +11,7 @@ A test uses the fixture `cluster`, which takes the same arguments and needs no `
 from .addresses import free_addr, free_port, own_host
 from .certs import Certs
 from .clusters import Cluster, Options, cluster
-from .commands import ROOT, cache_dir, default_binary, holdfast, node_js, pipe, promtool, psql
+from .commands import ROOT, cache_dir, default_binary, holdfast, node_js, pipe, promtool, psql, require_node_js
 from .endpoints import HttpEndpoint, SqlEndpoint
 from .errors import Broken, Missing
 from .network import MARKER
@@ -22,5 +22,5 @@ from .waiting import eventually
 __all__ = [
     "MARKER", "ROOT", "Broken", "Certs", "Cluster", "HttpEndpoint", "Missing", "Node", "Options", "Relay", "SqlEndpoint",
     "cache_dir", "cluster", "default_binary", "eventually", "free_addr", "free_port", "holdfast", "node_js", "own_host",
-    "pipe", "promtool", "psql",
+    "pipe", "promtool", "psql", "require_node_js",
 ]

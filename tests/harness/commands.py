@@ -2,12 +2,15 @@
 
 import fcntl
 import hashlib
+import json
 import os
 import pathlib
 import shutil
 import subprocess
 import tempfile
 from typing import IO, Any
+
+from .errors import Missing
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -52,8 +55,17 @@ def psql(url: str, *arguments: str | pathlib.Path, check: bool = True, stdin: st
     return done.stdout + done.stderr
 
 
+def require_node_js() -> None:
+    """Raises `Missing` unless the PATH has the Node.js that `tests/drivers/package.json` asks for."""
+    oldest = int(json.loads((ROOT / "tests/drivers/package.json").read_text())["engines"]["node"].removeprefix(">="))
+    found = subprocess.check_output(["node", "--version"], text=True).strip() if shutil.which("node") else ""
+    if not found or int(found.removeprefix("v").partition(".")[0]) < oldest:
+        raise Missing(f"needs Node.js {oldest} or later on the PATH, which has {found or 'none'}: see https://nodejs.org/en/download")
+
+
 def node_js(script: str, *arguments: str) -> str:
     """Runs a script of `tests/drivers` with Node.js and returns its output. The first call installs node-postgres."""
+    require_node_js()
     drivers = ROOT / "tests" / "drivers"
     cache = cache_dir("node-postgres")
     wanted = (drivers / "package.json").read_text()

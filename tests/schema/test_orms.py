@@ -11,7 +11,7 @@ from harness import holdfast
 from schema.client import Session
 
 FOLDER = pathlib.Path(__file__).parent
-PACKAGES = PyPI(["django==5.2.20", "alembic==1.20.1", "sqlalchemy==2.1.10", "psycopg[binary]==3.3.9"])
+PACKAGES = PyPI(["django==5.2.20", "alembic==1.21.0", "sqlalchemy==2.1.11", "psycopg[binary]==3.3.11"])
 TYPES = """SELECT table_name || '.' || column_name, data_type FROM information_schema.columns
     WHERE table_name IN ('shop_customer', 'shop_order')"""
 CONSTRAINTS = "SELECT contype::text FROM pg_constraint WHERE conrelid = 'shop_order'::regclass AND convalidated ORDER BY 1"
