@@ -28,7 +28,7 @@ def start(cluster, bug):
     return cluster(1, env={"HOLDFAST_TEST_PLANT": bug} if bug else {})[0]
 
 
-@pytest.mark.parametrize("bug", ["", "SearchAheadInOldSnapshot"])
+@pytest.mark.parametrize("bug", ["", pytest.param("SearchAheadInOldSnapshot", marks=pytest.mark.debug_build)])
 def test_an_action_finds_a_child_that_was_committed_during_the_wait(cluster, bug):
     node = start(cluster, bug)
     outcomes = []
@@ -51,7 +51,7 @@ def test_an_action_finds_a_child_that_was_committed_during_the_wait(cluster, bug
     assert (outcomes == expected) == (not bug), outcomes
 
 
-@pytest.mark.parametrize("bug", ["", "SearchAheadIgnoresWrites"])
+@pytest.mark.parametrize("bug", ["", pytest.param("SearchAheadIgnoresWrites", marks=pytest.mark.debug_build)])
 def test_an_action_starts_from_what_an_earlier_one_has_written(cluster, bug):
     with connect(start(cluster, bug)) as session:
         session.execute(SCHEMA.format("SET NULL") + "INSERT INTO child SELECT g, g, 21 - g FROM generate_series(1, 20) g")

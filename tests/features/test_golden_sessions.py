@@ -1,16 +1,19 @@
-"""The golden sessions of `exec`, with psql through a node that leads no range: requests, programs and values cross the network."""
+"""The golden sessions of `exec`, with psql through a node that leads no range: requests, programs and values cross the network.
 
-import subprocess
+The nodes have the default thresholds. `cargo xtask test --golden` runs this file on an optimised binary, where it finds
+what the compiler has changed.
+"""
 
 import pytest
 
-from harness import ROOT
+from thresholds import registry, sessions
+from thresholds.transcripts import difference
 
-# The landing check has these sessions in thresholds/test_golden.py. Here they run with the defaults, and keep their order.
+# The lower levels have these sessions in Rust, and in thresholds/test_golden.py.
 pytestmark = pytest.mark.long
 
-TESTDATA = ROOT / "crates" / "exec" / "testdata"
-SESSIONS = """
+# These must give each line as it is recorded, also the order of rows that no ORDER BY defines.
+EXACT = """
     aggregates_created array_dimensions composite_types constraint_changes current_of dependencies domains effects excluded_rows
     casts_created event_triggers fuzzy_matching operators_created text_search_created type_functions
     extensions first_error key_dependencies null_rows polymorphic_domains
@@ -21,11 +24,23 @@ SESSIONS = """
 """.split()
 
 
-@pytest.mark.parametrize("name", SESSIONS)
-def test_a_session_gives_the_recorded_answers(urls, name):
-    # The command is that of record.sh.
-    command = ["psql", "-X", "-A", "-a", "-v", "VERBOSITY=verbose", urls[1]]
-    sql = (TESTDATA / f"{name}.sql").read_text()
-    done = subprocess.run(command, input=sql, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)
-    answers = [line for line in done.stdout.splitlines() if not line.startswith("LOCATION:")]
-    assert answers == (TESTDATA / f"{name}.out").read_text().splitlines()
+@pytest.fixture(scope="module")
+def nodes():
+    with sessions.three_nodes({registry.SEED: "", registry.PINS: ""}) as nodes:
+        yield nodes
+
+
+@pytest.fixture
+def url(nodes, name):
+    with sessions.empty_database(nodes, nodes[nodes.index(nodes.leader()) - 1], name) as url:
+        yield url
+
+
+@pytest.mark.parametrize("name", sessions.NAMES)
+def test_a_session_gives_the_recorded_answers(url, name):
+    printed = sessions.play(url, name)
+    if diff := difference(sessions.script(name), sessions.recorded(name), printed):
+        pytest.fail(diff, pytrace=False)
+    if name in EXACT:
+        answers = [line for line in printed.splitlines() if not line.startswith("LOCATION:")]
+        assert answers == sessions.recorded(name).splitlines()

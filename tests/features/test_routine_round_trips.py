@@ -166,6 +166,7 @@ def test_calls_after_a_wait_see_what_the_holder_has_committed(shop, waits):
     assert stale_prices(shop, waits) == 9
 
 
+@pytest.mark.debug_build
 @pytest.mark.parametrize("bug, shows", [
     # A wait that takes a second ends the snapshot too.
     ("SharedSnapshotOutlivesLock", lambda urls: stale_prices(urls, "row") > 9),

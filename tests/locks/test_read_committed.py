@@ -204,7 +204,7 @@ def test_a_lock_that_died_with_its_leaseholder_fails_the_commit(mortal):
 
 def test_a_waiter_at_a_far_node_takes_no_row_of_the_commit_that_it_waits_for(cluster):
     """The commit lies within the uncertainty interval of the waiter, whose node sends no other call meanwhile."""
-    nodes = cluster(3, localities=["zone=a", "zone=b", "zone=c"], env={"HOLDFAST_TEST_THRESHOLDS": "*=default"})
+    nodes = cluster(3, localities=["zone=a", "zone=b", "zone=c"], env={"HOLDFAST_TEST_THRESHOLDS": "*=default", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"})
     leader = nodes.pin_leases()
     far = next(node for node in nodes if node is not leader)
     leader.sql("ALTER DATABASE holdfast SET isolation_levels = 'postgresql'")

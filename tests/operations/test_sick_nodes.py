@@ -32,7 +32,7 @@ def leaseholders(nodes):
 
 def start(cluster):
     """A cluster with the tables `busy` and `idle` in ranges of their own, all led by one node. Returns it and the others."""
-    hibernating = {"HOLDFAST_TEST_THRESHOLDS": "node.hibernate_after=200"}
+    hibernating = {"HOLDFAST_TEST_THRESHOLDS": "node.hibernate_after=200", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}
     nodes = cluster(3, disks=True, localities=["zone=a", "zone=b", "zone=c"], env=hibernating)
     for table in ("busy", "idle"):
         nodes[0].sql(f"CREATE TABLE {table} (id int PRIMARY KEY, n int); INSERT INTO {table} VALUES (1, 0), (2, 0)")

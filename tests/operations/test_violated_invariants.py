@@ -3,11 +3,10 @@
 import psycopg
 import pytest
 
-from harness import Broken
-
 VIOLATIONS = "holdfast_invariant_violations_total"
 
 
+@pytest.mark.debug_build
 def test_t3_a_violation_is_logged_and_counted_and_harms_no_data(cluster):
     [node] = cluster(1)
     node.sql("CREATE TABLE t (k text PRIMARY KEY)")
@@ -15,12 +14,7 @@ def test_t3_a_violation_is_logged_and_counted_and_harms_no_data(cluster):
     assert node.metrics()[VIOLATIONS] == 0
     node.stop()
     node.env["HOLDFAST_TEST_PLANT"] = "ResolveUnrecorded"
-    try:
-        node.start()
-    except Broken as error:
-        if "HOLDFAST_TEST_PLANT" not in str(error):
-            raise
-        pytest.skip("a release binary has no planted bugs")  # noqa: TID251
+    node.start()
 
     node.logs("invariant violated: T3", lambda: node.sql("INSERT INTO t VALUES ('a private'), ('z private')"))
     assert node.metrics()[VIOLATIONS] > 0

@@ -1,7 +1,7 @@
 """The .tar.gz and the .deb, as a user gets them.
 
 HOLDFAST_PACKAGES has the two lines that `cargo xtask package` prints; `cargo xtask test --long` sets it.
-HOLDFAST_INSTALLED may have the absolute path of a binary from `cargo install`, which then starts the demo too.
+HOLDFAST_INSTALLED may have the absolute path of a binary from `cargo install`, which then starts the demo and plays the golden sessions too.
 """
 
 import contextlib
@@ -15,6 +15,7 @@ import shlex
 import shutil
 import signal
 import subprocess
+import sys
 import tarfile
 import tomllib
 from dataclasses import dataclass
@@ -231,6 +232,13 @@ def test_the_demo_answers_psql(binary, tmp_path):
         psql(first, "-c", "CREATE TABLE t (k int PRIMARY KEY)", "-c", "INSERT INTO t VALUES (1), (2)")
         assert psql(third, "-c", "SELECT sum(k) FROM t") == "3\n"
         assert f"Holdfast {VERSION}" in psql(third, "-c", "SELECT version()")
+
+
+@pytest.mark.timeout(1800)
+def test_the_golden_sessions_give_the_recorded_answers(binary):
+    command = [sys.executable, "-m", "pytest", "-q", "--require-programs", "features/test_golden_sessions.py"]
+    done = subprocess.run(command, cwd=ROOT / "tests", env={**os.environ, "HOLDFAST_BIN": str(binary)}, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def test_the_unit_is_valid(files, tmp_path):

@@ -12,7 +12,8 @@ def shop(tmp_path_factory) -> Iterator[Shop]:
     files = tmp_path_factory.mktemp("external")
     # Tests wait for the claims of a row's unique keys, of which each region has a copy.
     pins = ",".join(filter(None, [os.environ.get("HOLDFAST_TEST_THRESHOLDS"), "contention.claimed_keys=default"]))
-    with harness.cluster(3, regions=REGIONS, env={"HOLDFAST_TEST_THRESHOLDS": pins}, flags=["--external-io-dir", str(files)]) as nodes:
+    env = {"HOLDFAST_TEST_THRESHOLDS": pins, "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}
+    with harness.cluster(3, regions=REGIONS, env=env, flags=["--external-io-dir", str(files)]) as nodes:
         harness.eventually(lambda: len(nodes[0].sql("SHOW REGIONS")) == 3)
         nodes[0].sql(f"CREATE DATABASE shop {IN_ALL_REGIONS}")
         yield Shop(nodes, files)

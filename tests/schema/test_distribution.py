@@ -184,7 +184,8 @@ def order(session, tenant, number, plan):
 
 
 @pytest.mark.parametrize(("count", "bug"), [
-    (1, ""), pytest.param(3, "", marks=pytest.mark.long), pytest.param(1, "HashDependsOnType", marks=pytest.mark.long)])
+    (1, ""), pytest.param(3, "", marks=pytest.mark.long),
+    pytest.param(1, "HashDependsOnType", marks=[pytest.mark.long, pytest.mark.debug_build])])
 def test_an_order_is_one_log_entry(cluster, count, bug):
     nodes = cluster(count, env={"HOLDFAST_TEST_PLANT": bug})
     nodes.await_replicas()

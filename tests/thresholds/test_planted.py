@@ -7,6 +7,7 @@ from .suites import PARTS, SUITES
 
 # The tests that find these bugs are older than the fixes, and were written for something else.
 @pytest.mark.long
+@pytest.mark.debug_build
 @pytest.mark.parametrize("bug, suite, test, seed, symptom", [
     ("FullLockTableRefuses", "golden", "bigger", 4, "too many row locks"),
     ("NotifyIgnoresAnswer", "writers", "test_a_replayed_transaction_has_each_effect_once", 9, "== ['5', 'end']"),
