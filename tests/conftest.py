@@ -10,11 +10,16 @@ import os
 import pytest
 
 import harness
-from harness import ROOT, Certs, psql
+from harness import ROOT, Certs, levels, psql
 
 pytest_plugins = ["harness.plugin", "backup.stores"]
 # `package` needs built packages, and runs only if it is named. `fuzz` is written in Rust.
 collect_ignore = ["package", "fuzz"]
+
+
+def pytest_itemcollected(item):
+    if item.nodeid.partition("[")[0] in levels.full_tests():
+        item.add_marker(pytest.mark.full)
 
 
 @pytest.fixture

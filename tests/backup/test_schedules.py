@@ -20,7 +20,6 @@ def caught_up(node):
     eventually(lambda: (schedule(node).moment or 0) >= moment)
 
 
-@pytest.mark.long
 def test_retention_deletes_old_backups_after_they_were_checked(single, folder):
     node = single()
     run(node, "CREATE TABLE t (id serial PRIMARY KEY)")

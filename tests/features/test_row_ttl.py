@@ -42,7 +42,6 @@ def refused(session, code, text, statement):
     assert caught.value.sqlstate == code and text in str(caught.value), f"{statement}: {caught.value.sqlstate} {caught.value}"
 
 
-@pytest.mark.long
 def test_only_expired_rows_go_with_each_kind_of_key_and_index(db):
     tables = {
         "hidden": ("", "expires", None),

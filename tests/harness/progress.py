@@ -1,5 +1,6 @@
 """`pytest --progress FOLDER`: a run that goes on where an earlier one failed or was interrupted."""
 
+from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
@@ -7,7 +8,10 @@ import pytest
 
 
 class Progress:
-    """Leaves out the tests that the file `passed` names, and adds to it. The file `failures` gets each report at once."""
+    """Leaves out the tests that the file `passed` names, and adds to it. The file `failures` gets each report at once.
+
+    The file `durations` gets the seconds of each test, with its setup and teardown.
+    """
 
     def __init__(self, folder: Path, passed: list[str] | None) -> None:
         """A worker of pytest-xdist gets `passed` from the controller, because all workers must collect the same tests."""
@@ -17,6 +21,7 @@ class Progress:
         self.is_worker = passed is not None
         self.passed = set((folder / "passed").read_text().splitlines() if passed is None else passed)
         self.not_passed: set[str] = set()
+        self.seconds: defaultdict[str, float] = defaultdict(float)
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
@@ -29,6 +34,9 @@ class Progress:
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if self.is_worker:
             return
+        self.seconds[report.nodeid] += report.duration
+        if report.when == "teardown":
+            self.append("durations", f"{self.seconds.pop(report.nodeid):.2f} {report.nodeid}")
         if not report.passed:
             self.not_passed.add(report.nodeid)
         if report.failed:

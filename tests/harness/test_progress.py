@@ -33,3 +33,5 @@ def test_only_what_has_not_passed_runs_again(tmp_path):
     (tmp_path / "mended").touch()
     assert run() == (0, "2 passed")
     assert run() == (0, "no tests ran")
+    timed = [line.split("::")[1] for line in (tmp_path / "progress/durations").read_text().splitlines()]
+    assert sorted(timed) == ["test_bad", "test_bad", "test_bad_teardown", "test_bad_teardown", "test_good"]

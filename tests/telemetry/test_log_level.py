@@ -1,11 +1,8 @@
 """`holdfast node log-level`"""
 
-import pytest
-
 from harness import holdfast, psql
 
 
-@pytest.mark.long
 def test_the_filter_of_a_running_node_changes(start, certs):
     node = start(certs=certs, flags=["--log-min-duration-statement", "0ms"])
 

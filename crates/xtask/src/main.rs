@@ -31,9 +31,12 @@ cargo xtask COMMAND
 
   demo [--release] [ARGS]
                 run `holdfast demo ARGS`, a cluster to play with; it is fully optimised only with --release
-  test          the check before a commit lands: lints, unit and golden tests, a few seeds, a failover, the drivers
-  test --long   all tests, also of clusters, applications, a release binary and its packages;
-                --resume leaves out what has passed in the last run
+  test          the first level of tests: those in Rust, eight seeds, a failover, drivers, and each feature
+  test --full   the middle level: also lints, all seeds that have failed once, more tests of real nodes,
+                and the golden sessions on an optimised binary; --resume leaves out what has passed in the last run
+  test --long   all tests, also of clusters, applications, a release binary and its packages; takes --resume too
+  test --golden [--release | --binary PATH]
+                the golden sessions on three real nodes of an optimised binary
   test CRATE [FILTER]
                 the unit and integration tests of one crate; takes what `cargo nextest run` takes
   pytest [ARGS] the tests with psql and drivers in tests/; takes what pytest takes

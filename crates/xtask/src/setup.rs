@@ -1,22 +1,21 @@
 //! Installing what is missing.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 
 use crate::rocksdb;
-use crate::shell::{cache_dir, cargo, has, output, run};
+use crate::shell::{cache_dir, cargo, has, output, root, run};
 
 const NEXTEST: &str = "cargo-nextest@0.9.143";
 
 /// Everything that any command needs.
 pub fn all() -> Result<()> {
     build_tools()?;
-    test_tools()?;
     let library = rocksdb::library()?;
     println!("cargo and rust-analyzer use the RocksDB library in {} from now on", library.display());
-    Ok(())
+    test_tools()
 }
 
 /// Debian packages for building.
@@ -31,10 +30,30 @@ pub fn build_tools() -> Result<()> {
     apt(&packages)
 }
 
-/// Debian packages for testing: PostgreSQL and its clients, the sources of imports, a browser, and what the drivers run on.
+/// What starts nodes and talks to them: Python and psql.
+pub fn client_tools() -> Result<()> {
+    let mut packages = python_packages();
+    if !has("psql") {
+        packages.push("postgresql-client");
+    }
+    apt(&packages)
+}
+
+/// What the first level of tests needs: Python, PostgreSQL with its clients, OpenSSL and nextest.
+pub fn quick_test_tools() -> Result<()> {
+    let mut packages = [python_packages(), postgres_packages()].concat();
+    if !has("openssl") {
+        packages.push("openssl");
+    }
+    apt(&packages)?;
+    nextest()
+}
+
+/// What all levels need: also the sources of imports, a browser, and what the other drivers run on.
 pub fn test_tools() -> Result<()> {
-    let mut packages = script_packages();
-    packages.extend(postgres_packages());
+    script_tools()?;
+    quick_test_tools()?;
+    let mut packages = Vec::new();
     // The core of the server has no service that would start.
     if !has("mariadbd") && !Path::new("/usr/sbin/mariadbd").exists() || !has("mariadb-dump") {
         packages.extend(["mariadb-server-core", "mariadb-client"]);
@@ -56,8 +75,7 @@ pub fn test_tools() -> Result<()> {
     wal2json()?;
     // Since Debian 13 it has a package of its own.
     unpack("promtool", &["promtool", "prometheus"])?;
-    unpack("prometheus-postgres-exporter", &["prometheus-postgres-exporter"])?;
-    nextest()
+    unpack("prometheus-postgres-exporter", &["prometheus-postgres-exporter"])
 }
 
 /// The runner of the tests in Rust. `cargo test` runs one program at a time, and has no time limit for a test.
@@ -67,7 +85,7 @@ pub fn nextest() -> Result<()> {
     }
     // It only starts other programs, so optimising it would cost more time than it saves.
     let install = ["install", "--locked", "--debug", NEXTEST];
-    run(cargo().args(install).env("CARGO_PROFILE_DEV_DEBUG", "false").env_remove("CARGO_TARGET_DIR"))
+    run(cargo().args(install).env_remove("CARGO_TARGET_DIR"))
 }
 
 /// The program that packs and unpacks the profile of the release build.
@@ -97,9 +115,44 @@ pub fn budget_tools() -> Result<()> {
     apt(&packages)
 }
 
-/// Debian packages for Python and JavaScript.
+/// Node.js, and Python with the packages of all tests and lints.
 pub fn script_tools() -> Result<()> {
-    apt(&script_packages())
+    node_js()?;
+    apt(&python_packages())?;
+    python_with("requirements-full.txt").map(drop)
+}
+
+/// Installs what this file of `tests` asks for into the virtual environment of the tests. Returns its Python.
+pub fn python_with(requirements: &str) -> Result<PathBuf> {
+    let venv = cache_dir()?.join("venv");
+    let python = venv.join("bin/python");
+    if !python.is_file() {
+        run(Command::new("python3").args(["-m", "venv"]).arg(&venv))?;
+    }
+    let requirements = root().join("tests").join(requirements);
+    run(Command::new(&python).args(["-m", "pip", "install", "-q", "-r"]).arg(requirements))?;
+    Ok(python)
+}
+
+/// Checks that the PATH has the Node.js that `tests/drivers/package.json` asks for. Debian's is too old to install it.
+fn node_js() -> Result<()> {
+    let manifest = std::fs::read(root().join("tests/drivers/package.json"))?;
+    let manifest: serde_json::Value = serde_json::from_slice(&manifest)?;
+    let oldest = manifest["engines"]["node"].as_str().and_then(major_version);
+    let oldest = oldest.context("tests/drivers/package.json names no version of Node.js")?;
+    let found = output(Command::new("node").arg("--version")).unwrap_or_else(|_| "none".to_owned());
+    ensure!(
+        major_version(&found) >= Some(oldest),
+        "please put Node.js {oldest} or later on the PATH, which has {}: see https://nodejs.org/en/download",
+        found.trim()
+    );
+    ensure!(has("npm"), "please put the npm of Node.js {oldest} on the PATH, then try again");
+    Ok(())
+}
+
+/// The first number of `v26.1.0` or `>=26`.
+fn major_version(text: &str) -> Option<u32> {
+    text.split(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?.parse().ok()
 }
 
 /// Unpacks a program into the cache, from the first of these packages that Debian has. To install the package would also
@@ -155,14 +208,6 @@ fn python_packages() -> Vec<&'static str> {
     packages
 }
 
-fn script_packages() -> Vec<&'static str> {
-    let mut packages = python_packages();
-    if !has("npm") || !has("node") {
-        packages.extend(["nodejs", "npm"]);
-    }
-    packages
-}
-
 fn has_libclang() -> bool {
     if std::env::var_os("LIBCLANG_PATH").is_some() {
         return true;
@@ -213,7 +258,16 @@ pub fn apt(packages: &[&str]) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::is_libclang;
+    use super::{is_libclang, major_version};
+
+    #[test]
+    fn versions_of_node_js_compare_by_their_first_number() {
+        for (found, is_enough) in
+            [("v26.0.0\n", true), ("v100.1.0", true), ("v8.30.0", false), ("none", false)]
+        {
+            assert_eq!(major_version(found) >= major_version(">=26"), is_enough, "{found}");
+        }
+    }
 
     #[test]
     fn only_what_bindgen_can_load_counts_as_libclang() {

@@ -1,4 +1,4 @@
-//! `cargo xtask test`: the check before a commit lands, and with `--long` all tests.
+//! `cargo xtask test`: the three levels of tests, which `docs/contributing/tests.md` describes.
 
 mod background;
 mod progress;
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 
 use self::background::Background;
 use self::progress::Progress;
@@ -19,6 +19,15 @@ use crate::{lint, rocksdb, setup, tidy};
 /// These run again where each connection leads to another of three nodes.
 const CLIENT_FOLDERS: &[&str] = &["drivers", "programs", "suites", "psql/test_psql.py"];
 
+/// The golden sessions of `exec` on three real nodes with the default thresholds.
+const GOLDEN_SESSIONS: &str = "features/test_golden_sessions.py";
+
+/// The tests that import Playwright. pytest must import a file to see its markers, and the first level lacks that package.
+const WITHOUT_BROWSER: [&str; 2] = ["--ignore=console", "--ignore=on_call/test_incidents.py"];
+
+/// Long tests start large clusters and measure rates, so more cores do not get more of them at a time.
+const LONG_WORKERS: usize = 2;
+
 /// Together these filters of nextest match all tests. A failure costs only the time of its own stage again.
 const LONG_RUST_STAGES: [(&str, &str); 4] = [
     ("tests in Rust", "not (package(=sim) | package(=holdfast) | test(every_order_))"),
@@ -27,18 +36,25 @@ const LONG_RUST_STAGES: [(&str, &str); 4] = [
     ("tests of the simulator", "package(=sim)"),
 ];
 
-/// `test`, `test --long [--resume]`, or `test CRATE [ARGS]`.
+const USAGE: &str = "usage: cargo xtask test \
+    [--full [--resume] | --long [--resume] | --golden [--release | --binary PATH] [ARGS] | CRATE [FILTER]]";
+
+/// See [`USAGE`].
 pub fn run_tests(args: &[String]) -> Result<()> {
-    match args {
-        [] => Stages::run(quick),
-        [flag, rest @ ..] if flag == "--long" && (rest.is_empty() || rest == ["--resume"]) => {
-            let progress = Progress::open(binary::target_dir()?.join("long"), !rest.is_empty())?;
-            Stages::run(|stages| long(stages, &progress))
-        }
-        [flag, ..] if flag.starts_with('-') => {
-            bail!("usage: cargo xtask test [--long [--resume] | CRATE [FILTER]]")
-        }
-        [name, rest @ ..] => run(nextest_of(std::slice::from_ref(name))?.args(rest)),
+    let level = |name: &str, all: fn(&mut Stages, &Progress) -> Result<(), Stop>, rest: &[String]| {
+        ensure!(rest.is_empty() || rest == ["--resume"], USAGE);
+        let progress = Progress::open(binary::target_dir()?.join(name), !rest.is_empty())?;
+        Stages::run(|stages| all(stages, &progress))
+    };
+    let Some((first, rest)) = args.split_first() else {
+        return level("quick", quick, &[]);
+    };
+    match first.as_str() {
+        "--full" => level("full", full, rest),
+        "--long" => level("long", long, rest),
+        "--golden" => golden_sessions(rest),
+        flag if flag.starts_with('-') => bail!(USAGE),
+        _ => run(nextest_of(std::slice::from_ref(first))?.args(rest)),
     }
 }
 
@@ -58,36 +74,79 @@ pub fn pytest(args: &[String]) -> Result<()> {
     run(pytest_with(&binary::for_tests("holdfast")?)?.args(args))
 }
 
-fn quick(stages: &mut Stages) -> Result<(), Stop> {
-    let holdfast = lint_and_build(stages)?;
-    // Tests of real nodes often wait, and the simulator uses that time. Its clock is simulated, so a delay changes nothing.
-    let log = |name: &str| holdfast.with_file_name(name);
-    let regressions =
-        rust_tests("regressions").and_then(|tests| Background::start(&tests, log("regressions.log")));
-    let seeds = Background::start(cargo().args(["xtask", "sim", "--seeds", "10"]), log("seeds.log"));
-    stages.check("tests in Rust", || run(&mut rust_tests("quick")?));
-    stages.check("tests of the binary", || run(parallel(&holdfast, 1)?.args(["-m", "not long"])));
-    stages.check("the rest of the seeds that have failed once", || regressions?.finish());
-    stages.check("the rest of ten seeds of the simulator", || seeds?.finish());
+/// `test --golden`: the golden sessions on an optimised binary. The other arguments go to pytest.
+fn golden_sessions(args: &[String]) -> Result<()> {
+    let (binary, rest) = Binary::parse(args)?;
+    setup::client_tools()?;
+    let holdfast = binary.build()?;
+    ensure!(holdfast.is_file(), "there is no binary {}", holdfast.display());
+    run(parallel(&holdfast, cores())?.arg(GOLDEN_SESSIONS).args(rest))
+}
+
+/// The first level. The budgets of all levels are for two cores.
+fn quick(stages: &mut Stages, progress: &Progress) -> Result<(), Stop> {
+    prepare(stages, setup::quick_test_tools)?;
+    let holdfast = build(stages, progress)?;
+    let seeds = seeds(8, &holdfast);
+    progress.check(stages.within_minutes(5), "tests in Rust", |_| run(&mut rust_tests("quick")?));
+    progress.check(stages.within_minutes(5), "tests of the binary", |folder| {
+        run(recorded(&holdfast, cores(), folder)?.args(["-m", "not long and not full"]).args(WITHOUT_BROWSER))
+    });
+    stages.within_minutes(1).check("the rest of eight seeds of the simulator", || seeds?.finish());
     Ok(())
 }
 
-/// Lints and builds also run when a run is resumed, because a fix has changed the sources.
+/// The middle level. Lints and builds also run when a run is resumed, because a fix has changed the sources.
+fn full(stages: &mut Stages, progress: &Progress) -> Result<(), Stop> {
+    const REGRESSIONS: &str = "the rest of the seeds that have failed once";
+    const SEEDS: &str = "the rest of ten seeds of the simulator";
+
+    prepare(stages, setup::test_tools)?;
+    lints(stages);
+    let holdfast = build(stages, progress)?;
+    let regressions = (!progress.has_passed(REGRESSIONS))
+        .then(|| Background::start(&rust_tests("regressions")?, holdfast.with_file_name("regressions.log")));
+    let seeds = (!progress.has_passed(SEEDS)).then(|| seeds(10, &holdfast));
+    progress.check(stages.within_minutes(6), "tests in Rust", |_| run(&mut rust_tests("quick")?));
+    progress.check(stages.within_minutes(15), "tests of the binary", |folder| {
+        run(recorded(&holdfast, cores(), folder)?.args(["-m", "not long"]))
+    });
+    for (name, minutes, started) in [(REGRESSIONS, 8, regressions), (SEEDS, 1, seeds)] {
+        match started {
+            Some(started) => progress.check(stages.within_minutes(minutes), name, |_| started?.finish()),
+            None => stages.passed_earlier(name),
+        }
+    }
+
+    let optimised = stages.require("build for measuring", || Binary::Demo.build())?;
+    progress.check(stages.within_minutes(3), "golden sessions on the build for measuring", |folder| {
+        run(recorded(&optimised, cores(), folder)?.arg(GOLDEN_SESSIONS))
+    });
+    Ok(())
+}
+
+/// The last level. It resumes as [`full`] does.
 fn long(stages: &mut Stages, progress: &Progress) -> Result<(), Stop> {
-    let built = lint_and_build(stages)?;
-    let holdfast = stages.require("copy of the binary", || progress.keep(&built))?;
+    prepare(stages, setup::test_tools)?;
+    lints(stages);
+    let holdfast = build(stages, progress)?;
     for (name, filter) in LONG_RUST_STAGES {
         progress.check(stages, name, |_| run(rust_tests("default")?.args(["--filterset", filter])));
     }
-    let pytest = |holdfast: &Path, nodes: u32, tests: &[&str], folder: &Path| {
-        run(parallel(holdfast, nodes)?.arg(format!("--progress={}", folder.display())).args(tests))
+    let pytest = |holdfast: &Path, nodes: &str, args: &[&str], folder: &Path| {
+        run(recorded(holdfast, LONG_WORKERS, folder)?.env("HOLDFAST_NODES", nodes).args(args))
     };
-    progress.check(stages, "all tests of the binary", |folder| pytest(&holdfast, 1, &[], folder));
-    progress.check(stages, "clients on three nodes", |folder| pytest(&holdfast, 3, CLIENT_FOLDERS, folder));
+    progress.check(stages, "tests with debug assertions", |folder| {
+        pytest(&holdfast, "1", &["-m", "not long or debug_build"], folder)
+    });
+    progress.check(stages, "clients on three nodes", |folder| pytest(&holdfast, "3", CLIENT_FOLDERS, folder));
 
     let release = stages.require("release build", || Binary::Release.build())?;
-    progress.check(stages, "clients on the release", |folder| {
-        pytest(&release, 3, &[CLIENT_FOLDERS, &["crash"]].concat(), folder)
+    progress.check(stages, "all tests of the release", |folder| {
+        pytest(&release, "1", &["-m", "not debug_build"], folder)
+    });
+    progress.check(stages, "clients on three nodes of the release", |folder| {
+        pytest(&release, "3", &[CLIENT_FOLDERS, &["crash", "-m", "not debug_build"]].concat(), folder)
     });
     progress.check(stages, "packages", |_| {
         setup::emulator()?;
@@ -99,19 +158,30 @@ fn long(stages: &mut Stages, progress: &Progress) -> Result<(), Stop> {
     Ok(())
 }
 
-/// The first stages of both commands. Returns the binary that the tests have built.
-fn lint_and_build(stages: &mut Stages) -> Result<PathBuf, Stop> {
-    stages.require("tools", || setup::build_tools().and_then(|()| setup::test_tools()))?;
-    stages.require("RocksDB", rocksdb::library)?;
-    lints(stages);
-    let holdfast = stages.require("build", || {
+/// Installs what the build needs, and these tools of the tests.
+fn prepare(stages: &mut Stages, test_tools: fn() -> Result<()>) -> Result<(), Stop> {
+    stages.require("tools", || setup::build_tools().and_then(|()| test_tools()))?;
+    stages.require("RocksDB", rocksdb::library).map(drop)
+}
+
+/// Builds the tests, and runs the examples in comments. Returns a copy of the binary with debug assertions.
+fn build(stages: &mut Stages, progress: &Progress) -> Result<PathBuf, Stop> {
+    let holdfast = stages.within_minutes(8).require("build", || {
         run(rust_tests("default")?.arg("--no-run"))?;
-        Ok(binary::target_dir()?.join("debug/holdfast"))
+        progress.keep(&binary::target_dir()?.join("debug/holdfast"))
     })?;
     stages.check("examples in comments", || {
         run(cargo().args(["test", "--doc", "--package", "base", "--package", "golden"]))
     });
     Ok(holdfast)
+}
+
+/// Starts the first seeds of the simulator, with their log beside the binary.
+///
+/// Tests of real nodes often wait, and the simulator uses that time. Its clock is simulated, so a delay changes nothing.
+fn seeds(count: u32, holdfast: &Path) -> Result<Background> {
+    let log = holdfast.with_file_name("seeds.log");
+    Background::start(cargo().args(["xtask", "sim", "--seeds", &count.to_string()]), log)
 }
 
 /// The command that runs the tests of a profile of `.config/nextest.toml`.
@@ -128,7 +198,7 @@ fn lints(stages: &mut Stages) {
         tidy::run()
     });
     stages.check("lints of Python and JavaScript", lint::run);
-    stages.check("clippy", || {
+    stages.within_minutes(5).check("clippy", || {
         let clippy = ["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
         run(rocksdb::cargo_with_rocksdb()?.args(clippy))
     });
@@ -146,13 +216,24 @@ pub fn nextest_of(crates: &[String]) -> Result<Command> {
     Ok(command)
 }
 
-/// pytest with two workers, each with a cluster of this many nodes. A test fails if it lacks a program.
-fn parallel(holdfast: &Path, nodes: u32) -> Result<Command> {
+/// [`parallel`], which records in this folder what has passed, and how long each test took.
+fn recorded(holdfast: &Path, workers: usize, folder: &Path) -> Result<Command> {
+    let mut command = parallel(holdfast, workers)?;
+    command.arg(format!("--progress={}", folder.display()));
+    Ok(command)
+}
+
+/// pytest with several workers. It names the slowest tests, and a test fails if it lacks a program.
+fn parallel(holdfast: &Path, workers: usize) -> Result<Command> {
     let mut command = pytest_with(holdfast)?;
     command
-        .args(["-n", "2", "--durations", "10", "--require-programs"])
-        .env("HOLDFAST_NODES", nodes.to_string());
+        .args(["-n", &workers.to_string(), "--durations", "10", "--require-programs"])
+        .env("HOLDFAST_NODES", "1");
     Ok(command)
+}
+
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// pytest with the environment that the tests need.
@@ -169,12 +250,6 @@ pub fn python() -> Result<PathBuf> {
     if let Some(python) = READY.get() {
         return Ok(python.clone());
     }
-    let venv = cache_dir()?.join("venv");
-    let python = venv.join("bin/python");
-    if !python.is_file() {
-        run(Command::new("python3").args(["-m", "venv"]).arg(&venv))?;
-    }
-    let requirements = root().join("tests/requirements.txt");
-    run(Command::new(&python).args(["-m", "pip", "install", "-q", "-r"]).arg(requirements))?;
+    let python = setup::python_with("requirements.txt")?;
     Ok(READY.get_or_init(|| python).clone())
 }

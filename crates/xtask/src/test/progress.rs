@@ -1,4 +1,4 @@
-//! [`Progress`]: what `test --long` has done, so that `--resume` can go on from there.
+//! [`Progress`]: what a run of the tests has done, so that `--resume` can go on from there.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,15 +22,20 @@ impl Progress {
 
     /// Runs a stage unless it has passed. `work` gets a folder in which it can record its own progress.
     pub fn check(&self, stages: &mut Stages, name: &'static str, work: impl FnOnce(&Path) -> Result<()>) {
-        let folder = self.0.join(name.replace(' ', "-"));
-        if folder.join("done").exists() {
+        if self.has_passed(name) {
             return stages.passed_earlier(name);
         }
+        let folder = self.folder(name);
         stages.check(name, || {
             fs::create_dir_all(&folder)?;
             work(&folder)?;
             Ok(fs::write(folder.join("done"), "")?)
         });
+    }
+
+    /// Whether the stage has passed, in this run or in the one that it resumes.
+    pub fn has_passed(&self, name: &str) -> bool {
+        self.folder(name).join("done").exists()
     }
 
     /// A copy of the binary, which stays the same while somebody compiles a fix.
@@ -40,6 +45,10 @@ impl Progress {
         // A node of an interrupted run may still execute the old copy, which then cannot be written.
         fs::rename(new, &copy)?;
         Ok(copy)
+    }
+
+    fn folder(&self, stage: &str) -> PathBuf {
+        self.0.join(stage.replace(' ', "-"))
     }
 }
 
