@@ -18,6 +18,11 @@ jobs:
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v6
+      # The version of rust-toolchain.toml.
+      - run: rustup toolchain install
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # Crates as they were downloaded, the compiled RocksDB, and what the drivers run on. What cargo compiles is too much to keep.
       - uses: actions/cache@v5
         with:
@@ -25,6 +30,9 @@ jobs:
             ~/.cargo/registry/cache
             ~/.cargo/registry/index
             ~/.cache/holdfast/rocksdb-*
-          key: ${{ runner.os }}-${{ hashFiles('Cargo.lock', 'crates/xtask/src/rocksdb.rs') }}
+          key: ${{ runner.os }}-${{ github.event_name }}-${{ hashFiles('Cargo.lock', 'crates/xtask/src/rocksdb.rs') }}
           restore-keys: ${{ runner.os }}-
-      - run: .ci/run
+      - if: github.event_name == 'pull_request'
+        run: .ci/run
+      - if: github.event_name == 'push'
+        run: cargo xtask test --full

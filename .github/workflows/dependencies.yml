@@ -23,6 +23,8 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
+      # The version of rust-toolchain.toml.
+      - run: rustup toolchain install
       - id: tool
         uses: actions/cache@v5
         with:

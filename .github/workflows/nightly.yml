@@ -17,6 +17,11 @@ jobs:
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@v6
+      # The version of rust-toolchain.toml.
+      - run: rustup toolchain install
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # The same cache as in ci.yml.
       - uses: actions/cache@v5
         with:

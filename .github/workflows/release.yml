@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Debian 12: a binary that is built on the runner itself would need its newer glibc.
     container:
-      image: rust:1-bookworm
+      image: rust:1.100-bookworm
       # Both are for add-swap.
       options: --privileged
       volumes: ["/mnt:/mnt"]
@@ -27,6 +27,8 @@ jobs:
       HOLDFAST_COMMIT: ${{ github.sha }}
     steps:
       - uses: actions/checkout@v6
+      # The version of rust-toolchain.toml.
+      - run: rustup toolchain install
       - name: Compare the tag with the version and the changelog
         run: |
           id=$(cargo pkgid --locked --package holdfast)
@@ -50,7 +52,7 @@ jobs:
   test:
     needs: build
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v6
       - uses: actions/download-artifact@v4
@@ -63,10 +65,10 @@ jobs:
           sudo apt-get install -y -qq --no-install-recommends postgresql-client python3-venv qemu-user
           python3 -m venv .venv
           .venv/bin/pip install -q -r tests/requirements.txt
-      - name: Test the packages
+      - name: Test the packages, and run the golden sessions on each
         working-directory: tests
         run: |
-          HOLDFAST_PACKAGES=$(realpath ../packages/*-x86_64.tar.gz ../packages/*.deb) ../.venv/bin/python -m pytest package
+          HOLDFAST_PACKAGES=$(realpath ../packages/*-x86_64.tar.gz ../packages/*.deb) ../.venv/bin/python -m pytest --require-programs package
 
   publish:
     needs: test
