@@ -168,7 +168,7 @@ impl<'p> LockNewest<'p> {
                 self.has_table_lock = cx.lock_instead_of_rows(table.table.id).await?;
             }
             if self.has_table_lock && has_too_many {
-                crate::dml::boxed(cx.tx.txn.require_snapshot_versions(&keys)).await?;
+                cx.tx.txn.require_snapshot_versions(&keys).await?;
                 keys.into_iter().for_each(|key| cx.tx.txn.add_read(base::Span::point(key)));
                 continue;
             }

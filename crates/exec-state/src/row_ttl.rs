@@ -7,6 +7,7 @@
 use ::jobs::{OwnedSchedule, Recurrence};
 use base::version::Version;
 use catalog::{Descriptor, DescriptorId, Snapshot, TableDescriptor};
+use proto::BoxFuture;
 use sql::deparse::{quote_identifier, quote_string};
 
 use crate::node::Node;
@@ -17,24 +18,26 @@ pub const KIND: &str = "ROW LEVEL TTL";
 
 /// Before a commit with DDL, which has locked the catalog: writes the schedules of the objects that it has changed.
 /// Returns whether there were any.
-pub(crate) async fn write_schedules(tx: &mut Tx, node: &Node) -> txn::Result<bool> {
-    let mut changes = Vec::new();
-    for id in tx.changed() {
-        let (old, new) = (with_ttl(tx.committed_catalog(), id), with_ttl(&tx.catalog, id));
-        if old.map(definition) != new.map(definition) {
-            changes.push((id, new.map(|new| schedule(new, old)).transpose().map_err(txn::Error::User)?));
+pub(crate) fn write_schedules<'a>(tx: &'a mut Tx, node: &'a Node) -> BoxFuture<'a, txn::Result<bool>> {
+    Box::pin(async move {
+        let mut changes = Vec::new();
+        for id in tx.changed() {
+            let (old, new) = (with_ttl(tx.committed_catalog(), id), with_ttl(&tx.catalog, id));
+            if old.map(definition) != new.map(definition) {
+                changes.push((id, new.map(|new| schedule(new, old)).transpose().map_err(txn::Error::User)?));
+            }
+            let is_dropped_database =
+                tx.committed_catalog().database_by_id(id).is_some() && tx.catalog.get(id).is_none();
+            if is_dropped_database && node.version.is_active(Version::RELEASE_0_3) {
+                changes.push((id, None));
+            }
         }
-        let is_dropped_database =
-            tx.committed_catalog().database_by_id(id).is_some() && tx.catalog.get(id).is_none();
-        if is_dropped_database && node.version.is_active(Version::RELEASE_0_3) {
-            changes.push((id, None));
+        let mut has_changes = false;
+        for (id, schedule) in changes {
+            has_changes |= node.durable_jobs.set_owned_schedule(&mut tx.txn, id.0, schedule).await?;
         }
-    }
-    let mut has_changes = false;
-    for (id, schedule) in changes {
-        has_changes |= node.durable_jobs.set_owned_schedule(&mut tx.txn, id.0, schedule).await?;
-    }
-    Ok(has_changes)
+        Ok(has_changes)
+    })
 }
 
 fn with_ttl(catalog: &Snapshot, id: DescriptorId) -> Option<&TableDescriptor> {

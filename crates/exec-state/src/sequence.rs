@@ -246,7 +246,7 @@ impl Sequences {
             })
             .await;
         let Some((block, fresh)) = taken.map_err(|error| from_txn(&error))? else {
-            let block = Box::pin(self.client.values(Request::Reserve(definition, want))).await?;
+            let block = self.client.values(Request::Reserve(definition, want)).await?;
             return block.ok_or_else(|| exhausted(sequence));
         };
         if let Some(fresh) = fresh {

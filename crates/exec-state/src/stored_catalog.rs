@@ -31,7 +31,7 @@ use base::{Key, Span, Timestamp};
 use catalog::{DescriptorId, FIRST_USER_ID, Snapshot, TableStatistics, encoding, keys};
 use datum::{Error, Result};
 use parking_lot::Mutex;
-use proto::{LockOptions, LockStrength, LockWait};
+use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
 use txn::{Coordinator, LeasedKey, OwnWrites, Read, Transaction, TxnOptions};
 
 use crate::error::{corrupt, from_txn};
@@ -192,7 +192,7 @@ impl StoredCatalog {
         };
         match self.of_shared_version(version) {
             Some(snapshot) => Ok(snapshot),
-            None => Box::pin(self.read(txn.snapshot_ts())).await,
+            None => self.read(txn.snapshot_ts()).await,
         }
     }
 
@@ -201,7 +201,7 @@ impl StoredCatalog {
         let version = newest_version(&txn.get_for(&version_keys(), Read::Untracked(OwnWrites::All)).await?)?;
         match self.of_version(version) {
             Some(snapshot) => Ok(snapshot),
-            None => Box::pin(self.read(txn.snapshot_ts())).await,
+            None => self.read(txn.snapshot_ts()).await,
         }
     }
 
@@ -218,22 +218,24 @@ impl StoredCatalog {
 
     /// Reads the catalog at a timestamp, in a transaction of its own: its snapshot does not move, and it does not see
     /// the descriptors that the caller has written.
-    async fn read(&self, read_ts: Timestamp) -> Result<Arc<Snapshot>> {
-        let mut txn = self.coordinator.read_at(read_ts).await?;
-        let mut counters = txn.get_for(&version_keys(), Read::Untracked(OwnWrites::All)).await?;
-        let version = newest_version(&counters)?;
-        if let Some(snapshot) = self.of_version(version) {
-            return Ok(snapshot);
-        }
-        let base = self.newest_below(version);
-        let mut snapshot = match Self::advance(&base, version, &mut txn).await? {
-            Some(snapshot) => snapshot,
-            None => Self::load(version, &mut txn).await?,
-        };
-        snapshot.shared_version = read_version(counters.pop())?;
-        let snapshot = Arc::new(snapshot);
-        self.keep(&snapshot);
-        Ok(snapshot)
+    fn read(&self, read_ts: Timestamp) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
+        Box::pin(async move {
+            let mut txn = self.coordinator.read_at(read_ts).await?;
+            let mut counters = txn.get_for(&version_keys(), Read::Untracked(OwnWrites::All)).await?;
+            let version = newest_version(&counters)?;
+            if let Some(snapshot) = self.of_version(version) {
+                return Ok(snapshot);
+            }
+            let base = self.newest_below(version);
+            let mut snapshot = match Self::advance(&base, version, &mut txn).await? {
+                Some(snapshot) => snapshot,
+                None => Self::load(version, &mut txn).await?,
+            };
+            snapshot.shared_version = read_version(counters.pop())?;
+            let snapshot = Arc::new(snapshot);
+            self.keep(&snapshot);
+            Ok(snapshot)
+        })
     }
 
     fn newest_below(&self, version: u64) -> Arc<Snapshot> {
@@ -341,21 +343,23 @@ impl StoredCatalog {
     }
 
     /// Ids for new descriptors. They come from blocks that are reserved outside of any transaction.
-    pub async fn next_id(&self) -> datum::Result<u32> {
-        loop {
-            {
+    pub fn next_id(&self) -> BoxFuture<'_, datum::Result<u32>> {
+        Box::pin(async move {
+            loop {
+                {
+                    let mut ids = self.ids.lock();
+                    if ids.0 < ids.1 {
+                        ids.0 += 1;
+                        return Ok(ids.0 - 1);
+                    }
+                }
+                let first = self.take_ids(ID_BLOCK).await?;
                 let mut ids = self.ids.lock();
-                if ids.0 < ids.1 {
-                    ids.0 += 1;
-                    return Ok(ids.0 - 1);
+                if ids.0 >= ids.1 {
+                    *ids = (first, first + ID_BLOCK);
                 }
             }
-            let first = self.take_ids(ID_BLOCK).await?;
-            let mut ids = self.ids.lock();
-            if ids.0 >= ids.1 {
-                *ids = (first, first + ID_BLOCK);
-            }
-        }
+        })
     }
 
     /// Reserves so many ids. Returns the first one.

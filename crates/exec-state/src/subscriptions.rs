@@ -86,6 +86,6 @@ impl<'a> Caller<'a> {
 impl Node {
     /// An id for an object that has no descriptor.
     pub fn next_oid(&self) -> BoxFuture<'_, Result<u32>> {
-        Box::pin(async move { self.catalog.next_id().await })
+        self.catalog.next_id()
     }
 }

@@ -11,8 +11,8 @@ use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use proto::{
-    AnnounceRequest, GetRequest, LockNumbers, LockOptions, LockPurpose, LockWait, ReadOptions, Request,
-    Response,
+    AnnounceRequest, BoxFuture, GetRequest, LockNumbers, LockOptions, LockPurpose, LockWait, ReadOptions,
+    Request, Response,
 };
 
 use crate::buffer::OwnWrites;
@@ -106,7 +106,7 @@ impl Transaction {
         let locks_rows = lock.purpose == LockPurpose::ClaimOrLock;
         if !self.states_locks() {
             let lock = locks_rows.then_some(lock);
-            return self.get_with(keys, GetOptions { lock, own_writes, ..GetOptions::default() }).await;
+            return self.get_unboxed(keys, GetOptions { lock, own_writes, ..GetOptions::default() }).await;
         }
         self.check_lockable()?;
         let upto = self.buffer.read_sequence(own_writes);
@@ -139,7 +139,7 @@ impl Transaction {
                 .filter(|_| !locks_rows)
                 .filter_map(|(i, value)| Some([row_of(i, value)?, keys[i].clone()]))
                 .collect();
-            if duplicates.is_empty() || Box::pin(self.outlast_writers(&duplicates, lock)).await? {
+            if duplicates.is_empty() || self.outlast_writers(&duplicates, lock).await? {
                 break found;
             }
         };
@@ -165,22 +165,28 @@ impl Transaction {
 
     /// Waits for the writers of duplicates, each given as its row and its entry in a secondary index. Writers lock only
     /// the row. Returns `false` if the snapshot has moved, as it does when an entry goes meanwhile.
-    async fn outlast_writers(&mut self, duplicates: &[[Key; 2]], lock: LockOptions) -> Result<bool, Error> {
-        let (before, lock) = (self.read_ts(), lock.with_purpose(LockPurpose::Await));
-        let sends = AtomicU32::new(0);
-        // A second send follows a wait. It must not wait for the next writer of a row that has lost its entry.
-        let request = |read: ReadOptions| {
-            let keys = match sends.fetch_add(1, Ordering::Relaxed) {
-                0 => duplicates.concat(),
-                _ => duplicates.iter().map(|[_, entry]| entry.clone()).collect(),
+    fn outlast_writers<'a>(
+        &'a mut self,
+        duplicates: &'a [[Key; 2]],
+        lock: LockOptions,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let (before, lock) = (self.read_ts(), lock.with_purpose(LockPurpose::Await));
+            let sends = AtomicU32::new(0);
+            // A second send follows a wait. It must not wait for the next writer of a row that has lost its entry.
+            let request = |read: ReadOptions| {
+                let keys = match sends.fetch_add(1, Ordering::Relaxed) {
+                    0 => duplicates.concat(),
+                    _ => duplicates.iter().map(|[_, entry]| entry.clone()).collect(),
+                };
+                Request::Get(GetRequest { keys, read })
             };
-            Request::Get(GetRequest { keys, read })
-        };
-        self.read(Some(lock), lock.wait != LockWait::NoWait, request).await?;
-        if sends.into_inner() > 1 && self.read_ts() == before {
-            self.send_claim(duplicates.as_flattened(), lock).await?;
-        }
-        Ok(self.read_ts() == before)
+            self.read(Some(lock), lock.wait != LockWait::NoWait, request).await?;
+            if sends.into_inner() > 1 && self.read_ts() == before {
+                self.send_claim(duplicates.as_flattened(), lock).await?;
+            }
+            Ok(self.read_ts() == before)
+        })
     }
 
     /// Adds the keys at these positions to the read set (K1).

@@ -6,7 +6,7 @@
 use base::key_map::KeyMap;
 use base::memory::{Account, Reservation};
 use base::{Key, Span, Timestamp};
-use proto::{Guard, GuardKind, Request, ValidateRequest};
+use proto::{BoxFuture, Guard, GuardKind, Request, ValidateRequest};
 
 use crate::buffer::OwnWrites;
 use crate::error::Error;
@@ -103,22 +103,24 @@ impl Transaction {
     ///
     /// # Errors
     /// `Conflict` if a lock was lost.
-    pub async fn check_holds(&mut self) -> Result<(), Error> {
-        let holds = std::mem::replace(&mut self.holds, Holds::new(&self.coordinator.memory));
-        let rows: Box<dyn Iterator<Item = (Key, usize)> + Send + '_> = Box::new(holds.rows.iter());
-        let mut guards = Vec::new();
-        for (key, batch) in rows {
-            if let Some(since) = holds.granted_by[batch]
-                && self.buffer.get(&key, self.buffer.read_sequence(OwnWrites::All))?.is_none()
-            {
-                guards.push(Guard { span: Span::point(key), since, kind: GuardKind::Locked });
+    pub fn check_holds(&mut self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let holds = std::mem::replace(&mut self.holds, Holds::new(&self.coordinator.memory));
+            let rows: Box<dyn Iterator<Item = (Key, usize)> + Send + '_> = Box::new(holds.rows.iter());
+            let mut guards = Vec::new();
+            for (key, batch) in rows {
+                if let Some(since) = holds.granted_by[batch]
+                    && self.buffer.get(&key, self.buffer.read_sequence(OwnWrites::All))?.is_none()
+                {
+                    guards.push(Guard { span: Span::point(key), since, kind: GuardKind::Locked });
+                }
+                if guards.len() >= self.coordinator.settings.validate_spans_max {
+                    self.check_locks(std::mem::take(&mut guards)).await?;
+                    admission::yield_point().await;
+                }
             }
-            if guards.len() >= self.coordinator.settings.validate_spans_max {
-                self.check_locks(std::mem::take(&mut guards)).await?;
-                admission::yield_point().await;
-            }
-        }
-        self.check_locks(guards).await
+            self.check_locks(guards).await
+        })
     }
 
     pub(crate) async fn check_locks(&mut self, guards: Vec<Guard>) -> Result<(), Error> {

@@ -175,12 +175,14 @@ impl Loader {
     ///
     /// # Errors
     /// If a block has failed.
-    pub async fn flush(&mut self) -> Result<Timestamp, LoadError> {
-        self.end_block().await?;
-        while !self.in_flight.is_empty() && self.outcome.is_ok() {
-            self.await_oldest().await;
-        }
-        self.outcome.clone()
+    pub fn flush(&mut self) -> BoxFuture<'_, Result<Timestamp, LoadError>> {
+        Box::pin(async move {
+            self.end_block().await?;
+            while !self.in_flight.is_empty() && self.outcome.is_ok() {
+                self.await_oldest().await;
+            }
+            self.outcome.clone()
+        })
     }
 
     /// Drops the keys that were not sent, and waits for the blocks in flight.

@@ -66,7 +66,7 @@ impl Transaction {
         } else if !others.is_empty() {
             let options = GetOptions { lock, own_writes, ..GetOptions::default() };
             self.begin_check()?;
-            let values = Box::pin(self.get_with(&others, options)).await;
+            let values = self.get_with(&others, options).await;
             self.end_check();
             let rest = found.iter_mut().filter(|is| is.is_none());
             rest.zip(values?).for_each(|(is, value)| *is = Some(value.is_some()));

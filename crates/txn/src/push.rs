@@ -168,14 +168,23 @@ impl Coordinator {
 
     /// For a read that has got no promise: waits a moment if an open commit among these is pending. Returns whether there
     /// is one. Such a read does not fail, however long the commit takes.
-    pub(crate) async fn pause_for_open(&self, intents: &[(Key, Intent)], waiter: TxnId) -> bool {
-        let Some((key, intent)) = intents.iter().find(|(_, intent)| intent.is_open()) else { return false };
-        let _listed = self.intent_waits.begin(IntentWait { waiter, owner: intent.txn.id, key: key.clone() });
-        let is_pending = self.is_pending(intent).await;
-        if is_pending {
-            trace::within(Kind::LockWait, self.wait_for(intent, PROMISE_AGAIN)).await;
-        }
-        is_pending
+    pub(crate) fn pause_for_open<'a>(
+        &'a self,
+        intents: &'a [(Key, Intent)],
+        waiter: TxnId,
+    ) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let Some((key, intent)) = intents.iter().find(|(_, intent)| intent.is_open()) else {
+                return false;
+            };
+            let _listed =
+                self.intent_waits.begin(IntentWait { waiter, owner: intent.txn.id, key: key.clone() });
+            let is_pending = self.is_pending(intent).await;
+            if is_pending {
+                trace::within(Kind::LockWait, self.wait_for(intent, PROMISE_AGAIN)).await;
+            }
+            is_pending
+        })
     }
 
     /// Whether the transaction of this intent is still in the hands of its coordinator.

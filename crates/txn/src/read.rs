@@ -14,8 +14,8 @@ use std::time::Duration;
 use base::{Key, Span, Timestamp, TxnId};
 use bytes::Bytes;
 use proto::{
-    GetRequest, Guard, GuardKind, KvError, LockOptions, LockPurpose, LockRequest, LockWait, ReadOptions,
-    Reading, Request, Response, ValidateRequest,
+    BoxFuture, GetRequest, Guard, GuardKind, KvError, LockOptions, LockPurpose, LockRequest, LockWait,
+    ReadOptions, Reading, Request, Response, ValidateRequest,
 };
 
 use crate::ahead::end_of_dry_run;
@@ -43,6 +43,13 @@ pub struct GetOptions {
     pub plain: bool,
 }
 
+impl GetOptions {
+    /// Takes this lock on each key that has a row.
+    pub fn locking(lock: LockOptions) -> GetOptions {
+        GetOptions { lock: Some(lock), ..GetOptions::default() }
+    }
+}
+
 impl Transaction {
     /// The values of these keys, in the same order. Own writes from before the statement come first, then the
     /// snapshot. With a lock: the newest version of each key, locked. read_ts then moves to a timestamp at which that
@@ -50,12 +57,12 @@ impl Transaction {
     ///
     /// # Errors
     /// `Conflict` if read_ts had to move and an earlier read is not valid any more.
-    pub async fn get(
-        &mut self,
-        keys: &[Key],
+    pub fn get<'a>(
+        &'a mut self,
+        keys: &'a [Key],
         lock: Option<LockOptions>,
-    ) -> Result<Vec<Option<Bytes>>, Error> {
-        self.get_with(keys, GetOptions { lock, ..GetOptions::default() }).await
+    ) -> BoxFuture<'a, Result<Vec<Option<Bytes>>, Error>> {
+        self.get_with(keys, GetOptions { lock, ..GetOptions::default() })
     }
 
     /// The values of these keys, read as the isolation level demands for this purpose.
@@ -67,7 +74,7 @@ impl Transaction {
         if at == ReadAt::Latest {
             self.read_latest(true)?;
         }
-        let values = self.get_with(keys, options).await;
+        let values = self.get_unboxed(keys, options).await;
         if at == ReadAt::Latest {
             self.end_check();
         }
@@ -78,7 +85,24 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::get`].
-    pub async fn get_with(&mut self, keys: &[Key], options: GetOptions) -> Result<Vec<Option<Bytes>>, Error> {
+    pub fn get_with<'a>(
+        &'a mut self,
+        keys: &'a [Key],
+        options: GetOptions,
+    ) -> BoxFuture<'a, Result<Vec<Option<Bytes>>, Error>> {
+        Box::pin(self.get_unboxed(keys, options))
+    }
+
+    /// [`Transaction::get_with`] for the path of a statement. It saves an allocation, but each crate that awaits it
+    /// compiles it again.
+    ///
+    /// # Errors
+    /// As [`Transaction::get`].
+    pub async fn get_unboxed(
+        &mut self,
+        keys: &[Key],
+        options: GetOptions,
+    ) -> Result<Vec<Option<Bytes>>, Error> {
         let upto = self.buffer.read_sequence(options.own_writes);
         if !self.deferred.is_empty() {
             self.settle_keys(keys, upto).await?;
@@ -103,7 +127,7 @@ impl Transaction {
             None => {
                 let untracked = options.untracked || (planted::on(Bug::MemoryNotRead) && self.knows(keys));
                 let found = match self.needs_memory(keys) {
-                    true => Box::pin(self.ask_unless_known(keys, &ask)).await?,
+                    true => self.boxed_ask_unless_known(keys, &ask).await?,
                     false => self.ask(keys, &ask, None).await?,
                 };
                 for (i, value) in found {
@@ -120,7 +144,7 @@ impl Transaction {
             Some(lock) => {
                 self.check_lockable()?;
                 self.note_locks(ask.iter().map(|&i| keys[i].clone())).await;
-                for (i, value) in Box::pin(self.get_locked(keys, ask, lock)).await? {
+                for (i, value) in self.boxed_get_locked(keys, ask, lock).await? {
                     if !own[i] {
                         values[i] = value;
                     }
@@ -182,6 +206,25 @@ impl Transaction {
         }
     }
 
+    /// Not async, so that only this crate compiles the read.
+    fn boxed_get_locked<'a>(
+        &'a mut self,
+        keys: &'a [Key],
+        ask: Vec<usize>,
+        lock: LockOptions,
+    ) -> BoxFuture<'a, Result<Vec<(usize, Option<Bytes>)>, Error>> {
+        Box::pin(self.get_locked(keys, ask, lock))
+    }
+
+    /// Not async, so that only this crate compiles the read.
+    fn boxed_ask_unless_known<'a>(
+        &'a mut self,
+        keys: &'a [Key],
+        which: &'a [usize],
+    ) -> BoxFuture<'a, Result<Vec<(usize, Option<Bytes>)>, Error>> {
+        Box::pin(self.ask_unless_known(keys, which))
+    }
+
     async fn ask(
         &mut self,
         keys: &[Key],
@@ -222,7 +265,9 @@ impl Transaction {
     /// As [`Transaction::get`].
     pub async fn get_in_turn(&mut self, key: &Key, patience: Duration) -> Result<Option<Bytes>, Error> {
         let keys = std::slice::from_ref(key);
-        let plain = async |txn: &mut Transaction| Ok(txn.get(keys, None).await?.pop().flatten());
+        let plain = async |txn: &mut Transaction| {
+            Ok(txn.get_unboxed(keys, GetOptions::default()).await?.pop().flatten())
+        };
         if self.is_fixed()
             || (self.reads.contains(key) && self.knows(keys))
             || !self.buffer.is_empty()
@@ -263,8 +308,12 @@ impl Transaction {
     ///
     /// # Errors
     /// If the keys are unavailable.
-    pub async fn is_any_written_above(&mut self, keys: &[Key], since_ts: Timestamp) -> Result<bool, Error> {
-        Ok(self.written_above(keys, since_ts).await?.is_some())
+    pub fn is_any_written_above<'a>(
+        &'a mut self,
+        keys: &'a [Key],
+        since_ts: Timestamp,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move { Ok(self.written_above(keys, since_ts).await?.is_some()) })
     }
 
     /// One of the keys for which [`Transaction::is_any_written_above`] holds.
@@ -367,33 +416,36 @@ impl Transaction {
         Ok(())
     }
 
-    async fn validate_reads(&mut self, read_ts: Timestamp, to: Timestamp) -> Result<(), Error> {
-        if planted::on(Bug::RefreshBlindly) {
-            return Ok(());
-        }
-        let spans = self.reads_between(read_ts, to);
-        let (guards, chunk_max) =
-            (self.guards_to_refresh(), self.coordinator.settings.validate_spans_max.max(1));
-        let read = spans.chunks(chunk_max).map(|chunk| (chunk.to_vec(), None));
-        let guarded = guards.chunks(chunk_max).map(|chunk| {
-            let mut spans = ReadSet::new(usize::MAX);
-            chunk.iter().for_each(|guard| spans.add(guard.span.clone()));
-            // Each one was read or refreshed at read_ts.
-            let guards = chunk.iter().map(|guard| Guard { since: read_ts, ..guard.clone() });
-            (spans.spans().collect(), Some(guards.collect()))
-        });
-        let parts: Vec<(Vec<Span>, Option<Vec<Guard>>)> = read.chain(guarded).collect();
-        for (spans, guards) in parts {
-            let request = ValidateRequest { txn: self.txn.clone(), spans, read_ts, commit_ts: to, guards };
-            let mut tries = Tries::start();
-            loop {
-                match self.coordinator.send(Request::Validate(request.clone())).await {
-                    Ok(_) => break,
-                    Err(error) => self.absorb(error, read_ts, &mut tries).await?,
+    fn validate_reads(&mut self, read_ts: Timestamp, to: Timestamp) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            if planted::on(Bug::RefreshBlindly) {
+                return Ok(());
+            }
+            let spans = self.reads_between(read_ts, to);
+            let (guards, chunk_max) =
+                (self.guards_to_refresh(), self.coordinator.settings.validate_spans_max.max(1));
+            let read = spans.chunks(chunk_max).map(|chunk| (chunk.to_vec(), None));
+            let guarded = guards.chunks(chunk_max).map(|chunk| {
+                let mut spans = ReadSet::new(usize::MAX);
+                chunk.iter().for_each(|guard| spans.add(guard.span.clone()));
+                // Each one was read or refreshed at read_ts.
+                let guards = chunk.iter().map(|guard| Guard { since: read_ts, ..guard.clone() });
+                (spans.spans().collect(), Some(guards.collect()))
+            });
+            let parts: Vec<(Vec<Span>, Option<Vec<Guard>>)> = read.chain(guarded).collect();
+            for (spans, guards) in parts {
+                let request =
+                    ValidateRequest { txn: self.txn.clone(), spans, read_ts, commit_ts: to, guards };
+                let mut tries = Tries::start();
+                loop {
+                    match self.coordinator.send(Request::Validate(request.clone())).await {
+                        Ok(_) => break,
+                        Err(error) => self.absorb(error, read_ts, &mut tries).await?,
+                    }
                 }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Sends a read until it is answered at a valid snapshot.
@@ -437,7 +489,7 @@ impl Transaction {
             let has_begun = read.begun.is_some();
             let mut answer = self.coordinator.send(request(read.clone())).await;
             if let Err(refusal @ KvError::TooLarge { .. }) = answer {
-                answer = Box::pin(self.read_in_parts(request(read), refusal)).await;
+                answer = self.read_in_parts(request(read), refusal).await;
             }
             match answer {
                 // The read may have ignored versions that are uncertain now.
@@ -456,12 +508,12 @@ impl Transaction {
                     // But few versions are uncertain for a READ COMMITTED statement, and a short move seldom fails.
                     let is_short = has_begun && lock.is_none() && !self.reads.is_empty();
                     let to = if is_short { at } else { now };
-                    Box::pin(self.refresh(to)).await?;
+                    self.refresh(to).await?;
                 }
                 Err(KvError::Waited { at }) if is_kept => self.coordinator.update_clock(at).await,
                 Err(KvError::Waited { at }) => {
                     self.coordinator.update_clock(at).await;
-                    match Box::pin(self.catch_up()).await {
+                    match self.catch_up().await {
                         // An earlier read has changed. The snapshot stays, and is still valid.
                         Ok(()) | Err(Error::Conflict { .. }) => {}
                         Err(error) => return Err(error),
@@ -470,11 +522,11 @@ impl Transaction {
                 Err(error) => {
                     met_intents = matches!(error, KvError::Intents(_));
                     if let (KvError::Intents(intents), None) = (&error, lock)
-                        && Box::pin(self.coordinator.pause_for_open(intents, self.txn.id)).await
+                        && self.coordinator.pause_for_open(intents, self.txn.id).await
                     {
                         continue;
                     }
-                    Box::pin(self.absorb(error, read_ts, &mut tries)).await?;
+                    self.absorb(error, read_ts, &mut tries).await?;
                 }
             }
         }
@@ -497,24 +549,29 @@ impl Transaction {
 
     /// Handles the errors that a reader can handle: intents and unavailability. Returns `Ok` if the request should be
     /// sent again.
-    pub(crate) async fn absorb(
-        &mut self,
+    pub(crate) fn absorb<'a>(
+        &'a mut self,
         error: KvError,
         read_ts: Timestamp,
-        tries: &mut Tries,
-    ) -> Result<(), Error> {
-        match error {
-            KvError::Intents(intents) => {
-                let settings = &self.coordinator.settings;
-                // An intent belongs to a commit, which ends soon. Without this wait the transaction would fail at
-                // every row that another one is committing in several ranges.
-                let older_max =
-                    if self.holds_locks() { self.coordinator.wait_older_max() } else { settings.wait_max };
-                let waiter = Waiter { txn: self.txn.clone(), older_max };
-                self.coordinator.push(intents, &waiter).await.map_err(|e| e.into_error(read_ts))
+        tries: &'a mut Tries,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            match error {
+                KvError::Intents(intents) => {
+                    let settings = &self.coordinator.settings;
+                    // An intent belongs to a commit, which ends soon. Without this wait the transaction would fail at
+                    // every row that another one is committing in several ranges.
+                    let older_max = if self.holds_locks() {
+                        self.coordinator.wait_older_max()
+                    } else {
+                        settings.wait_max
+                    };
+                    let waiter = Waiter { txn: self.txn.clone(), older_max };
+                    self.coordinator.push(intents, &waiter).await.map_err(|e| e.into_error(read_ts))
+                }
+                error => self.coordinator.pause_to_repeat(error, self.txn.id, read_ts, tries).await,
             }
-            error => self.coordinator.pause_to_repeat(error, self.txn.id, read_ts, tries).await,
-        }
+        })
     }
 }
 

@@ -18,6 +18,7 @@ use proto::{GetRequest, GuardKind, LockOptions, LockStrength, LockWait, ReadOpti
 use crate::buffer;
 use crate::error::Error;
 use crate::memory::Memory;
+use crate::read::GetOptions;
 use crate::read_set::{ReadSet, is_successor};
 use crate::transaction::Transaction;
 use crate::view::{ReadMode, View};
@@ -311,7 +312,7 @@ impl Transaction {
         lock: LockOptions,
     ) -> Result<Option<Vec<Option<Bytes>>>, Error> {
         self.level.mode = ReadMode::Pinned;
-        let got = self.get(keys, Some(lock)).await;
+        let got = self.get_unboxed(keys, GetOptions::locking(lock)).await;
         self.end_check();
         match got {
             Err(Error::Conflict { .. }) => Ok(None),
@@ -329,7 +330,7 @@ impl Transaction {
         lock: LockOptions,
     ) -> Result<Vec<Option<Bytes>>, Error> {
         self.read_latest(false)?;
-        let got = self.get(keys, Some(lock)).await;
+        let got = self.get_unboxed(keys, GetOptions::locking(lock)).await;
         self.end_check();
         got
     }

@@ -141,8 +141,10 @@ impl Coordinator {
 
     /// Before a retry: waits for the transaction that the attempt failed on, without holding locks. From the second
     /// retry on, it then waits for a pause that grows with the attempts.
-    pub async fn before_retry(&self, error: &Error, attempt: u32) {
-        self.wait_for_blocker(FailureKind::from(error), attempt).await;
+    pub fn before_retry<'a>(&'a self, error: &'a Error, attempt: u32) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.wait_for_blocker(FailureKind::from(error), attempt).await;
+        })
     }
 
     async fn wait_for_blocker(&self, failure: FailureKind, attempt: u32) {

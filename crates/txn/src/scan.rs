@@ -9,7 +9,7 @@ use std::sync::Arc;
 use base::{Key, Span};
 use bytes::Bytes;
 use datum::{Batch, RowLayout};
-use proto::{GuardKind, LockOptions, ScanRows};
+use proto::{BoxFuture, GuardKind, LockOptions, ScanRows};
 use sql_eval::Program;
 use sql_eval::program::{Output, ProgramRunner};
 
@@ -172,16 +172,22 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`ScanStream::next_page`].
-    pub async fn scan_all(&mut self, span: Span, options: ScanOptions) -> Result<Vec<(Key, Bytes)>, Error> {
-        let mut stream = self.scan(span, options);
-        let mut rows = Vec::new();
-        while let Some(page) = stream.next_page(self).await? {
-            match page {
-                ScanRows::Raw(page) => rows.extend(page),
-                ScanRows::Program(_) => return Err(unexpected("scan without a program")),
+    pub fn scan_all(
+        &mut self,
+        span: Span,
+        options: ScanOptions,
+    ) -> BoxFuture<'_, Result<Vec<(Key, Bytes)>, Error>> {
+        Box::pin(async move {
+            let mut stream = self.scan(span, options);
+            let mut rows = Vec::new();
+            while let Some(page) = stream.next_page(self).await? {
+                match page {
+                    ScanRows::Raw(page) => rows.extend(page),
+                    ScanRows::Program(_) => return Err(unexpected("scan without a program")),
+                }
             }
-        }
-        Ok(rows)
+            Ok(rows)
+        })
     }
 
     /// The same with all own writes.

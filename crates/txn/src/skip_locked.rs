@@ -82,7 +82,7 @@ impl Transaction {
         if self.read_ts().is_some_and(|read_ts| read_ts > as_of) && !locked.is_empty() {
             let again: Vec<Key> = locked.iter().map(|(i, _)| keys[*i].clone()).collect();
             let options = GetOptions { untracked: true, ..GetOptions::default() };
-            let now = self.get_with(&again, options).await?;
+            let now = self.get_unboxed(&again, options).await?;
             let mut now = now.into_iter();
             locked.retain(|(_, value)| now.next().flatten().as_ref() == Some(value));
         }
@@ -97,7 +97,7 @@ impl Transaction {
                 .filter(|(_, is_kept)| !**is_kept)
                 .map(|(key, _)| key.clone())
                 .collect();
-            Box::pin(self.require_snapshot_versions(&skipped)).await?;
+            self.require_snapshot_versions(&skipped).await?;
         }
         Ok(kept)
     }
@@ -106,7 +106,7 @@ impl Transaction {
     async fn strengthen_lock(&mut self, key: &Key) -> Result<bool, Error> {
         let lock =
             LockOptions::new(LockStrength::Update, LockWait::NoWait).with_purpose(proto::LockPurpose::Hold);
-        match Box::pin(self.get(std::slice::from_ref(key), Some(lock))).await {
+        match self.get(std::slice::from_ref(key), Some(lock)).await {
             Err(Error::Locked { .. }) => Ok(false),
             locked => locked.map(|_| true),
         }
@@ -143,7 +143,7 @@ impl Transaction {
             };
             let mut answer = self.coordinator.send(request.clone()).await;
             if let Err(refusal @ proto::KvError::TooLarge { .. }) = answer {
-                answer = Box::pin(self.read_in_parts(request, refusal)).await;
+                answer = self.read_in_parts(request, refusal).await;
             }
             match answer {
                 Ok(Response::Get(found)) if (least..=keys.len()).contains(&found.len()) => return Ok(found),

@@ -14,7 +14,7 @@
 use base::map::HashMap;
 use base::{Key, Timestamp};
 use bytes::Bytes;
-use proto::{LockOptions, LockPurpose, LockStrength};
+use proto::{BoxFuture, LockOptions, LockPurpose, LockStrength};
 
 use crate::buffer::OwnWrites;
 use crate::claim::RowOf;
@@ -134,12 +134,12 @@ impl Transaction {
         lock: LockOptions,
         keeps_keys: KeepsKeys<'_>,
     ) -> Result<Vec<Option<Bytes>>, Error> {
-        match self.get(keys, Some(lock)).await {
+        match self.get_unboxed(keys, GetOptions::locking(lock)).await {
             Err(Error::Conflict { .. }) => self.level.has_lost_row = false,
             got => return got,
         }
         // The newer version may be that of a row which the snapshot does not have.
-        let seen = self.get_with(keys, GetOptions { plain: true, ..GetOptions::default() }).await?;
+        let seen = self.get_unboxed(keys, GetOptions { plain: true, ..GetOptions::default() }).await?;
         let rows = self.unwritten(&keys_where(keys, &seen, true), OwnWrites::All)?;
         if lock.strength == LockStrength::KeyShare || planted::on(Bug::LastUpdaterWins) {
             let newest = self.lock_latest(&rows, lock).await?;
@@ -161,9 +161,9 @@ impl Transaction {
             return Ok(());
         }
         let plain = GetOptions { plain: true, ..GetOptions::default() };
-        let seen = self.get_with(&rows, plain).await?;
+        let seen = self.get_unboxed(&rows, plain).await?;
         self.read_latest(false)?;
-        let newest = self.get_with(&rows, plain).await;
+        let newest = self.get_unboxed(&rows, plain).await;
         self.end_check();
         self.lose_any(lost_keys((&rows, &seen), (&rows, &newest?), keeps_keys))
     }
@@ -172,14 +172,16 @@ impl Transaction {
     ///
     /// # Errors
     /// `Conflict` if one of them has changed since the kept snapshot.
-    pub async fn require_snapshot_versions(&mut self, keys: &[Key]) -> Result<(), Error> {
-        let Some(read_ts) = self.read_ts().filter(|_| self.reads_kept_snapshot()) else { return Ok(()) };
-        let stored = self.unwritten(keys, OwnWrites::All)?;
-        if stored.is_empty() {
-            return Ok(());
-        }
-        let changed = self.written_above(&stored, read_ts).await?;
-        self.lose_any(changed.into_iter().collect())
+    pub fn require_snapshot_versions<'a>(&'a mut self, keys: &'a [Key]) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let Some(read_ts) = self.read_ts().filter(|_| self.reads_kept_snapshot()) else { return Ok(()) };
+            let stored = self.unwritten(keys, OwnWrites::All)?;
+            if stored.is_empty() {
+                return Ok(());
+            }
+            let changed = self.written_above(&stored, read_ts).await?;
+            self.lose_any(changed.into_iter().collect())
+        })
     }
 
     /// [`Transaction::claim`] as the check of a constraint, which sees the latest commits at the weaker levels.
@@ -197,39 +199,41 @@ impl Transaction {
         let values = self.claim_with(keys, lock, row_of, own_writes).await;
         self.end_check();
         if self.reads_kept_snapshot() && matches!(values, Err(Error::Conflict { .. })) {
-            return Box::pin(self.claim_changed(keys, lock, row_of, own_writes)).await;
+            return self.claim_changed(keys, lock, row_of, own_writes).await;
         }
         values
     }
 
     /// Claims keys of which some have changed since the kept snapshot (SI3).
-    async fn claim_changed(
-        &mut self,
-        keys: &[Key],
+    fn claim_changed<'a>(
+        &'a mut self,
+        keys: &'a [Key],
         lock: LockOptions,
-        row_of: RowOf<'_>,
+        row_of: RowOf<'a>,
         own_writes: OwnWrites,
-    ) -> Result<Vec<Option<Bytes>>, Error> {
-        self.level.has_lost_row = false;
-        self.begin_check()?;
-        let values = self.claim_with(keys, lock, row_of, own_writes).await;
-        self.end_check();
-        let values = values?;
-        // The next claim of these keys must not skip the look below.
-        self.locks.claims.forget_last();
-        if values.iter().any(Option::is_some) {
-            if lock.purpose == LockPurpose::ClaimOrLock {
-                self.require_snapshot_versions(&keys_where(keys, &values, true)).await?;
+    ) -> BoxFuture<'a, Result<Vec<Option<Bytes>>, Error>> {
+        Box::pin(async move {
+            self.level.has_lost_row = false;
+            self.begin_check()?;
+            let values = self.claim_with(keys, lock, row_of, own_writes).await;
+            self.end_check();
+            let values = values?;
+            // The next claim of these keys must not skip the look below.
+            self.locks.claims.forget_last();
+            if values.iter().any(Option::is_some) {
+                if lock.purpose == LockPurpose::ClaimOrLock {
+                    self.require_snapshot_versions(&keys_where(keys, &values, true)).await?;
+                }
+                return Ok(values);
             }
-            return Ok(values);
-        }
-        // A new row would hide the snapshot's row with that key in one index, and not in the others.
-        let free = self.unwritten(keys, own_writes)?;
-        if !free.is_empty() {
-            let seen = self.read_exactly(&free, None).await?;
-            self.lose_any(keys_where(&free, &seen, true))?;
-        }
-        Ok(values)
+            // A new row would hide the snapshot's row with that key in one index, and not in the others.
+            let free = self.unwritten(keys, own_writes)?;
+            if !free.is_empty() {
+                let seen = self.read_exactly(&free, None).await?;
+                self.lose_any(keys_where(&free, &seen, true))?;
+            }
+            Ok(values)
+        })
     }
 
     /// The keys for which such a read finds no write of this transaction.

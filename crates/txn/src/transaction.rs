@@ -409,7 +409,7 @@ impl Transaction {
             self.settle_undone().await?;
         }
         if !self.rules().validates_reads && self.guards.omits_locks() {
-            Box::pin(self.check_holds()).await?;
+            self.check_holds().await?;
         }
         self.seal_guards()?;
         self.coordinator.footprints.add(&mut self.footprint);

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use base::version::Version;
 use bytes::Bytes;
 use datum::error::sqlstate;
-use proto::{GetRequest, KvError, LockPurpose, Request, Response};
+use proto::{BoxFuture, GetRequest, KvError, LockPurpose, Request, Response};
 
 use crate::coordinator::Coordinator;
 use crate::error::Error;
@@ -101,50 +101,52 @@ impl Transaction {
 
     /// Sends a point read in parts, after it has got `refusal` as a whole. The parts have one snapshot, and take their
     /// locks in the order of the keys in the request.
-    pub(crate) async fn read_in_parts(
+    pub(crate) fn read_in_parts(
         &mut self,
         request: Request,
         refusal: KvError,
-    ) -> Result<Response, KvError> {
-        let GetRequest { keys, read } = match request {
-            Request::Get(get) => get,
-            // Its answer may end after any key, and must not lock more rows than are wanted.
-            Request::LockFree(mut free) => {
-                free.get.keys.truncate(free.wanted.max(1) as usize);
-                free.get
-            }
-            _ => return Err(refusal),
-        };
-        if let Some(has_happened) = self.wide_read_refusal.upgrade() {
-            has_happened.store(true, Ordering::Relaxed);
-            return Err(refusal);
-        }
-        let needs_only_presence = read.lock.is_some_and(|lock| lock.purpose == LockPurpose::Reference);
-        let mut reservation = self.coordinator.memory.reservation();
-        let mut values: Vec<Option<Bytes>> = Vec::with_capacity(keys.len());
-        let mut size = PartSize::default();
-        size.refused(keys.len());
-        while values.len() < keys.len() {
-            let rest = &keys[values.len()..];
-            let count = size.of(rest.len());
-            let part = GetRequest { keys: rest[..count].to_vec(), read: read.clone() };
-            match self.coordinator.send(Request::Get(part)).await {
-                Ok(Response::Get(mut found)) if found.len() == count => {
-                    size.answered(&found);
-                    if needs_only_presence {
-                        found.iter_mut().flatten().for_each(|value| *value = Bytes::new());
-                    }
-                    reservation.grow(value_bytes(&found) as u64).map_err(|error| {
-                        KvError::Eval(datum::Error::new(sqlstate::OUT_OF_MEMORY, error.to_string()))
-                    })?;
-                    values.append(&mut found);
+    ) -> BoxFuture<'_, Result<Response, KvError>> {
+        Box::pin(async move {
+            let GetRequest { keys, read } = match request {
+                Request::Get(get) => get,
+                // Its answer may end after any key, and must not lock more rows than are wanted.
+                Request::LockFree(mut free) => {
+                    free.get.keys.truncate(free.wanted.max(1) as usize);
+                    free.get
                 }
-                Ok(_) => return Err(KvError::Corrupt("unexpected response to a get".into())),
-                Err(KvError::TooLarge { .. }) if count > 1 => size.refused(count),
-                Err(error) => return Err(error),
+                _ => return Err(refusal),
+            };
+            if let Some(has_happened) = self.wide_read_refusal.upgrade() {
+                has_happened.store(true, Ordering::Relaxed);
+                return Err(refusal);
             }
-        }
-        Ok(Response::Get(values))
+            let needs_only_presence = read.lock.is_some_and(|lock| lock.purpose == LockPurpose::Reference);
+            let mut reservation = self.coordinator.memory.reservation();
+            let mut values: Vec<Option<Bytes>> = Vec::with_capacity(keys.len());
+            let mut size = PartSize::default();
+            size.refused(keys.len());
+            while values.len() < keys.len() {
+                let rest = &keys[values.len()..];
+                let count = size.of(rest.len());
+                let part = GetRequest { keys: rest[..count].to_vec(), read: read.clone() };
+                match self.coordinator.send(Request::Get(part)).await {
+                    Ok(Response::Get(mut found)) if found.len() == count => {
+                        size.answered(&found);
+                        if needs_only_presence {
+                            found.iter_mut().flatten().for_each(|value| *value = Bytes::new());
+                        }
+                        reservation.grow(value_bytes(&found) as u64).map_err(|error| {
+                            KvError::Eval(datum::Error::new(sqlstate::OUT_OF_MEMORY, error.to_string()))
+                        })?;
+                        values.append(&mut found);
+                    }
+                    Ok(_) => return Err(KvError::Corrupt("unexpected response to a get".into())),
+                    Err(KvError::TooLarge { .. }) if count > 1 => size.refused(count),
+                    Err(error) => return Err(error),
+                }
+            }
+            Ok(Response::Get(values))
+        })
     }
 }
 

@@ -81,7 +81,7 @@ pub(super) async fn require_visible(
     }
     let row = index.and_then(|index| row_of_entry(layout, index, key, value).ok());
     let keys = [row.unwrap_or_else(|| key.clone())];
-    Ok(crate::dml::boxed(cx.tx.txn.require_snapshot_versions(&keys)).await?)
+    Ok(cx.tx.txn.require_snapshot_versions(&keys).await?)
 }
 
 /// The error 23505 for a row and one of its indexes (a position in `layout.secondary`; `None`: the primary index).

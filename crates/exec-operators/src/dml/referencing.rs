@@ -413,7 +413,7 @@ impl Search<'_> {
                     }
                     false if max == usize::MAX && cx.tx.txn.keeps_snapshot() => {
                         let found = cx.tx.get(&keys, Read::ConstraintCheck).await?;
-                        crate::dml::boxed(cx.tx.txn.require_snapshot_versions(&keys)).await?;
+                        cx.tx.txn.require_snapshot_versions(&keys).await?;
                         found
                     }
                     false => cx.tx.get(&keys, Read::ConstraintCheck).await?,

@@ -175,8 +175,7 @@ pub fn is_refusal(error: &Error) -> bool {
 }
 
 async fn read_now(node: &Node, key: &Key) -> txn::Result<Option<bytes::Bytes>> {
-    let reading =
-        node.durable_jobs.transact(key, |txn, key| Box::pin(txn.get(std::slice::from_ref(key), None)));
+    let reading = node.durable_jobs.transact(key, |txn, key| txn.get(std::slice::from_ref(key), None));
     Ok(reading.await?.pop().flatten())
 }
 

@@ -213,7 +213,7 @@ impl Tx {
     /// Locks rows without being asked, and returns their newest versions. The locks are released if the transaction
     /// takes long, unless a statement requests a lock meanwhile.
     pub async fn lock_rows_unasked(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>> {
-        let got = self.txn.get(keys, Some(lock)).await;
+        let got = self.txn.get_unboxed(keys, txn::GetOptions::locking(lock)).await;
         self.release_soon(keys);
         Ok(got?)
     }

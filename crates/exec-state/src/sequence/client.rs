@@ -10,6 +10,7 @@ use base::metrics::{Counter, Registry};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use parking_lot::Mutex;
+use proto::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use txn::Coordinator;
@@ -107,11 +108,13 @@ impl Client {
     }
 
     /// Sends `Take` or `Reserve`.
-    pub async fn values(&self, request: Request) -> Result<Option<Block>> {
-        match self.ask(request).await? {
-            Reply::Values(block) => Ok(block),
-            _ => Err(Error::internal("the sequence server has sent no values")),
-        }
+    pub fn values(&self, request: Request) -> BoxFuture<'_, Result<Option<Block>>> {
+        Box::pin(async move {
+            match self.ask(request).await? {
+                Reply::Values(block) => Ok(block),
+                _ => Err(Error::internal("the sequence server has sent no values")),
+            }
+        })
     }
 
     /// Sends `Look` or `Set`.

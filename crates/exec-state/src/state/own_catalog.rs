@@ -20,7 +20,7 @@ use catalog::{
 };
 use datum::Result;
 use parking_lot::Mutex;
-use proto::{LockOptions, LockStrength, LockWait};
+use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
 use txn::TxnOptions;
 
 use super::kept_catalog::KeptCatalog;
@@ -229,26 +229,28 @@ impl Tx {
 
     /// Brings the temporary tables of all sessions up to date, for work that depends on them. The snapshot and the rest of
     /// the catalog stay as they are.
-    pub async fn load_temporary_tables(&mut self) -> Result<()> {
-        let read_ts = self.own.base_ts;
-        if self.own.temporary_ts == Some(read_ts) {
-            return Ok(());
-        }
-        let shared_version = self.own.base.shared_version;
-        let past = TxnOptions { read_at: Some(read_ts), ..TxnOptions::default() };
-        // Only a read of the present sees the commits of nodes whose clocks are ahead.
-        let options = if self.is_as_of() { past.clone() } else { TxnOptions::default() };
-        let mut exact = transaction::begin_exactly(&self.stored, options).await?.1;
-        if exact.shared_version != shared_version {
-            exact = transaction::begin_exactly(&self.stored, past).await?.1;
-        }
-        if exact.shared_version == shared_version
-            && (self.is_as_of() || exact.version > self.own.base.version)
-        {
-            self.rebase(exact)?;
-        }
-        self.own.temporary_ts = Some(read_ts);
-        Ok(())
+    pub fn load_temporary_tables(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let read_ts = self.own.base_ts;
+            if self.own.temporary_ts == Some(read_ts) {
+                return Ok(());
+            }
+            let shared_version = self.own.base.shared_version;
+            let past = TxnOptions { read_at: Some(read_ts), ..TxnOptions::default() };
+            // Only a read of the present sees the commits of nodes whose clocks are ahead.
+            let options = if self.is_as_of() { past.clone() } else { TxnOptions::default() };
+            let mut exact = transaction::begin_exactly(&self.stored, options).await?.1;
+            if exact.shared_version != shared_version {
+                exact = transaction::begin_exactly(&self.stored, past).await?.1;
+            }
+            if exact.shared_version == shared_version
+                && (self.is_as_of() || exact.version > self.own.base.version)
+            {
+                self.rebase(exact)?;
+            }
+            self.own.temporary_ts = Some(read_ts);
+            Ok(())
+        })
     }
 
     /// Before the commit of a session's DDL.
@@ -281,13 +283,15 @@ impl Tx {
     }
 
     /// [`Tx::catch_up`], and the catalog follows the snapshot.
-    pub async fn move_to_present(&mut self) -> Result<()> {
-        if matches!(self.txn.pin(), Some(txn::Pin::Exported { .. })) && !self.txn.keeps_snapshot() {
-            return Err(datum::Error::unsupported("this statement at an exported snapshot")
-                .detail("It must see the latest commits, and an exported snapshot cannot move."));
-        }
-        self.catch_up().await?;
-        self.follow_catalog().await
+    pub fn move_to_present(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            if matches!(self.txn.pin(), Some(txn::Pin::Exported { .. })) && !self.txn.keeps_snapshot() {
+                return Err(datum::Error::unsupported("this statement at an exported snapshot")
+                    .detail("It must see the latest commits, and an exported snapshot cannot move."));
+            }
+            self.catch_up().await?;
+            self.follow_catalog().await
+        })
     }
 
     /// The objects that other transactions have changed since its snapshot.
@@ -488,20 +492,22 @@ impl Tx {
     /// After a DDL statement, before its client is answered: locks the names that it has given, so that of two
     /// transactions that create the same name, one waits here. Returns 40001 if the commit would find a conflict. A
     /// replay then meets the other's object, and the client gets the answer for that.
-    pub async fn claim_names(&mut self, wait: Duration) -> Result<()> {
-        self.check_lookups()?;
-        let mut names = std::mem::take(&mut self.own.unclaimed);
-        if names.is_empty() {
-            return Ok(());
-        }
-        names.sort();
-        names.dedup();
-        self.lock(&names, for_update(wait)).await?;
-        // The snapshot stays, because moving it would validate all rows that the statement has read.
-        let Some(newest) = self.newer_catalog().await? else { return Ok(()) };
-        let changes = self.own.base.changes_to(&newest);
-        let is_stale = self.own.lookups.as_ref().is_some_and(|own| own.would_be_stale(&changes, &newest));
-        if is_stale || self.own.has_written_any(&changes) { Err(changed_concurrently()) } else { Ok(()) }
+    pub fn claim_names(&mut self, wait: Duration) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.check_lookups()?;
+            let mut names = std::mem::take(&mut self.own.unclaimed);
+            if names.is_empty() {
+                return Ok(());
+            }
+            names.sort();
+            names.dedup();
+            self.lock(&names, for_update(wait)).await?;
+            // The snapshot stays, because moving it would validate all rows that the statement has read.
+            let Some(newest) = self.newer_catalog().await? else { return Ok(()) };
+            let changes = self.own.base.changes_to(&newest);
+            let is_stale = self.own.lookups.as_ref().is_some_and(|own| own.would_be_stale(&changes, &newest));
+            if is_stale || self.own.has_written_any(&changes) { Err(changed_concurrently()) } else { Ok(()) }
+        })
     }
 
     /// The keys of the changed descriptors that other transactions may be changing too, without a table lock.
@@ -529,10 +535,12 @@ impl Tx {
     }
 
     /// Before its DDL is committed: waits for others that commit DDL, and bases its changes on the newest catalog (C4).
-    pub async fn lock_catalog(&mut self, wait: Duration) -> Result<()> {
-        self.before_lock().await?;
-        let version = stored_catalog::lock_version_within(&mut self.txn, wait).await?;
-        self.rebase_on_locked(version).await
+    pub fn lock_catalog(&mut self, wait: Duration) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.before_lock().await?;
+            let version = stored_catalog::lock_version_within(&mut self.txn, wait).await?;
+            self.rebase_on_locked(version).await
+        })
     }
 
     async fn rebase_on_locked(&mut self, version: u64) -> Result<()> {
@@ -554,26 +562,28 @@ impl Tx {
     }
 
     /// Writes its changes of the catalog as the next version. Returns the catalog of that version.
-    pub(super) async fn publish(&mut self, node: &Node) -> Result<Arc<Snapshot>> {
-        if !self.own.is_newest {
-            self.before_lock().await?;
-            let version = stored_catalog::lock_version(&mut self.txn).await?;
-            self.rebase_on_locked(version).await?;
-        }
-        self.break_dependences()?;
-        let ids = self.own.changes.descriptors.union(&self.own.changes.analyzed).copied().collect();
-        let mut next = self.catalog.with_descriptors(&[]);
-        let version = self.own.base.version;
-        // Nodes of earlier releases know only the leased counter.
-        if node.version.is_active(Version::RELEASE_0_4) && self.are_confined(&ids, &next) {
-            base::sometimes!("a change of temporary tables left the read leases alone");
-            next.version =
-                stored_catalog::publish_at(&mut self.txn, keys::temporary_version(), version, &ids)?;
-        } else {
-            next.version = stored_catalog::publish(&mut self.txn, version, &ids)?;
-            next.shared_version = next.version;
-        }
-        next.local = 0;
-        Ok(Arc::new(next))
+    pub(super) fn publish<'a>(&'a mut self, node: &'a Node) -> BoxFuture<'a, Result<Arc<Snapshot>>> {
+        Box::pin(async move {
+            if !self.own.is_newest {
+                self.before_lock().await?;
+                let version = stored_catalog::lock_version(&mut self.txn).await?;
+                self.rebase_on_locked(version).await?;
+            }
+            self.break_dependences()?;
+            let ids = self.own.changes.descriptors.union(&self.own.changes.analyzed).copied().collect();
+            let mut next = self.catalog.with_descriptors(&[]);
+            let version = self.own.base.version;
+            // Nodes of earlier releases know only the leased counter.
+            if node.version.is_active(Version::RELEASE_0_4) && self.are_confined(&ids, &next) {
+                base::sometimes!("a change of temporary tables left the read leases alone");
+                next.version =
+                    stored_catalog::publish_at(&mut self.txn, keys::temporary_version(), version, &ids)?;
+            } else {
+                next.version = stored_catalog::publish(&mut self.txn, version, &ids)?;
+                next.shared_version = next.version;
+            }
+            next.local = 0;
+            Ok(Arc::new(next))
+        })
     }
 }

@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use catalog::{Descriptor, DescriptorId, Snapshot, constraint_of};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use proto::BoxFuture;
 use txn::{FailureKind, FirstAttempt, RetryPolicy, TxnOptions};
 
 use super::{ReadsAt, Tx, transaction};
@@ -56,13 +57,13 @@ impl TemporaryCommits {
     ) -> Result<Tx> {
         let is_past = matches!(moment, ReadsAt::AsOf(_));
         if !is_past && self.in_doubt.load(Ordering::Relaxed) != 0 {
-            Box::pin(self.settle(stored)).await?;
+            self.settle(stored).await?;
         }
         let mut tx = Tx::begin(stored, memory, first, moment).await?;
         // The node's snapshot may also be too new for a read of the past.
         let sure = if is_past { tx.catalog.shared_version } else { tx.catalog.version };
         if sure < self.needed() {
-            Box::pin(tx.load_temporary_tables()).await?;
+            tx.load_temporary_tables().await?;
         }
         Ok(tx)
     }
@@ -87,14 +88,16 @@ impl TemporaryCommits {
     }
 
     /// C8: commits an empty shared version. The commit in doubt lies before that one, or fails.
-    async fn settle(&self, stored: &StoredCatalog) -> Result<()> {
-        base::sometimes!("a change of a temporary table had an unknown outcome");
-        stored.coordinator().repeat(RETRIES, || commit_empty_version(stored)).await.map_err(|error| {
-            let message = "could not find out whether the last change of temporary tables has committed";
-            Error::new(sqlstate::CANNOT_CONNECT_NOW, message).detail(error.to_string())
-        })?;
-        self.end_commit(None);
-        Ok(())
+    fn settle<'a>(&'a self, stored: &'a StoredCatalog) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            base::sometimes!("a change of a temporary table had an unknown outcome");
+            stored.coordinator().repeat(RETRIES, || commit_empty_version(stored)).await.map_err(|error| {
+                let message = "could not find out whether the last change of temporary tables has committed";
+                Error::new(sqlstate::CANNOT_CONNECT_NOW, message).detail(error.to_string())
+            })?;
+            self.end_commit(None);
+            Ok(())
+        })
     }
 }
 

@@ -236,8 +236,8 @@ impl Tx {
             self.check_cluster_version(node)?;
             let lacks = |descriptor| crate::older_definitions::lacks_choices(&self.catalog, descriptor);
             lacks_choices = self.changed().filter_map(|id| self.catalog.get(id)).any(lacks);
-            published = Some(Box::pin(self.publish(node)).await?);
-            let written = Box::pin(crate::row_ttl::write_schedules(&mut self, node)).await;
+            published = Some(self.publish(node).await?);
+            let written = crate::row_ttl::write_schedules(&mut self, node).await;
             has_schedules = written?;
         }
         let temporary = published.as_ref().filter(|it| it.shared_version < it.version).map(|it| it.version);

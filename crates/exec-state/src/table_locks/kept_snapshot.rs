@@ -1,6 +1,7 @@
 //! Table locks under snapshot isolation. A lock that has come and gone since the snapshot does not fail the commit.
 
 use datum::Result;
+use proto::BoxFuture;
 use table_locks::{Mode, Options};
 use txn::TxnOptions;
 
@@ -8,28 +9,34 @@ use super::{Locker, barriers};
 
 impl Locker<'_> {
     /// [`Locker::guard`] with the barriers of the present, in place of those of the snapshot.
-    pub(super) async fn guard_in_present(&mut self, locks: &[(u32, Mode)], options: Options) -> Result<bool> {
-        let owner = self.shared.table_locks.owner();
-        let free_ts = loop {
-            let (present, catalog) =
-                crate::state::transaction::begin(&self.node.catalog, TxnOptions::default()).await?;
-            let read_ts = present.snapshot_ts();
-            let standing = self.node.barriers.at(catalog.shared_version, read_ts).await?;
-            let stopped = locks.iter().find_map(|&(table, mode)| {
-                Some((*standing.iter().find(|barrier| barrier.stops(owner, table, mode))?, mode))
-            });
-            let Some((barrier, mode)) = stopped else { break read_ts };
-            if !self.outwait(barrier, mode, options).await? {
-                return Ok(false);
+    pub(super) fn guard_in_present<'a>(
+        &'a mut self,
+        locks: &'a [(u32, Mode)],
+        options: Options,
+    ) -> BoxFuture<'a, Result<bool>> {
+        Box::pin(async move {
+            let owner = self.shared.table_locks.owner();
+            let free_ts = loop {
+                let (present, catalog) =
+                    crate::state::transaction::begin(&self.node.catalog, TxnOptions::default()).await?;
+                let read_ts = present.snapshot_ts();
+                let standing = self.node.barriers.at(catalog.shared_version, read_ts).await?;
+                let stopped = locks.iter().find_map(|&(table, mode)| {
+                    Some((*standing.iter().find(|barrier| barrier.stops(owner, table, mode))?, mode))
+                });
+                let Some((barrier, mode)) = stopped else { break read_ts };
+                if !self.outwait(barrier, mode, options).await? {
+                    return Ok(false);
+                }
+            };
+            for (table, _) in locks {
+                let spans = barriers::guard_spans(*table, owner);
+                self.tx.note_guard(*table, &spans);
+                for span in spans {
+                    self.tx.txn.add_later_read(span, &self.node.catalog.version, free_ts);
+                }
             }
-        };
-        for (table, _) in locks {
-            let spans = barriers::guard_spans(*table, owner);
-            self.tx.note_guard(*table, &spans);
-            for span in spans {
-                self.tx.txn.add_later_read(span, &self.node.catalog.version, free_ts);
-            }
-        }
-        Ok(true)
+            Ok(true)
+        })
     }
 }

@@ -21,6 +21,7 @@ use base::version::Version;
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use proto::BoxFuture;
 use table_locks::{Options, StrongLock, conflict};
 
 pub(crate) use barriers::StoredBarriers;
@@ -236,7 +237,7 @@ impl Locker<'_> {
             |(table, mode): &&(u32, Mode)| needs_guard(*mode) && !self.tx.table_locks.guarded.contains(table);
         let open: Vec<(u32, Mode)> = locks.iter().filter(is_open).copied().collect();
         if self.tx.txn.keeps_snapshot() && !open.is_empty() {
-            return Box::pin(self.guard_in_present(&open, options)).await;
+            return self.guard_in_present(&open, options).await;
         }
         let mut is_present = false;
         while !open.is_empty() && !planted::on(Bug::WriterIgnoresBarrier) {
@@ -246,7 +247,7 @@ impl Locker<'_> {
             });
             let Some((barrier, mode)) = stopped else { break };
             // In an older snapshot it has most likely been lifted since.
-            if is_present && !Box::pin(self.outwait(barrier, mode, options)).await? {
+            if is_present && !self.outwait(barrier, mode, options).await? {
                 return Ok(false);
             }
             self.move_or_conflict().await?;
@@ -259,10 +260,17 @@ impl Locker<'_> {
     }
 
     /// Waits until a barrier is lifted. Returns `false` if a [`Wait::Drain`] has ended first.
-    async fn outwait(&mut self, barrier: table_locks::Barrier, mode: Mode, options: Options) -> Result<bool> {
-        self.tx.before_wait().await?;
-        let ended = self.shared.table_locks.outwait(barrier, mode, options).await;
-        ended.map_err(|error| self.explain(error))
+    fn outwait(
+        &mut self,
+        barrier: table_locks::Barrier,
+        mode: Mode,
+        options: Options,
+    ) -> BoxFuture<'_, Result<bool>> {
+        Box::pin(async move {
+            self.tx.before_wait().await?;
+            let ended = self.shared.table_locks.outwait(barrier, mode, options).await;
+            ended.map_err(|error| self.explain(error))
+        })
     }
 
     fn add_guard(&mut self, table: u32, spans: [base::Span; 2]) {

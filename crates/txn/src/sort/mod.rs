@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use base::env::Env;
 use base::memory::{Account, Reservation};
+use proto::BoxFuture;
 
 pub use self::entries::Entries;
 pub use self::reader::SortedReader;
@@ -111,7 +112,7 @@ impl Sorter {
         let limit = if reserved.is_ok() { self.buffer_bytes_max } else { self.buffer_bytes_max / 32 };
         if needed > limit {
             self.is_incomplete = true;
-            Box::pin(self.spill(dir)).await?;
+            self.spill(dir).await?;
             self.is_incomplete = false;
         }
         Ok(())
@@ -129,30 +130,32 @@ impl Sorter {
         Ok(Sorted { env, runs, buffer: Arc::new(buffer), count, bytes, _memory: Arc::new(memory) })
     }
 
-    async fn spill(&mut self, dir: Arc<SpillDir>) -> Result<()> {
-        let block_bytes = BLOCK_BYTES_MAX.min(self.buffer_bytes_max / 32);
-        let buffer = std::mem::take(&mut self.buffer);
-        let mut level = self.take_level(0);
-        let own_dir = dir.clone();
-        let write = move || level.append(&buffer.sorted(), block_bytes, &own_dir).map(|()| level);
-        let mut level = self.env.run_blocking(write).await?;
-        self.memory.clear();
-        let mut height = 0;
-        loop {
-            level.end_run();
-            if !level.is_full(self.buffer_bytes_max / 4) {
-                self.levels[height] = level;
-                return Ok(());
+    fn spill(&mut self, dir: Arc<SpillDir>) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let block_bytes = BLOCK_BYTES_MAX.min(self.buffer_bytes_max / 32);
+            let buffer = std::mem::take(&mut self.buffer);
+            let mut level = self.take_level(0);
+            let own_dir = dir.clone();
+            let write = move || level.append(&buffer.sorted(), block_bytes, &own_dir).map(|()| level);
+            let mut level = self.env.run_blocking(write).await?;
+            self.memory.clear();
+            let mut height = 0;
+            loop {
+                level.end_run();
+                if !level.is_full(self.buffer_bytes_max / 4) {
+                    self.levels[height] = level;
+                    return Ok(());
+                }
+                let mut reader = SortedReader::new(self.env.clone(), level.into_runs(), Arc::default());
+                height += 1;
+                level = self.take_level(height);
+                while let Some(chunk) = reader.next(self.buffer_bytes_max / 8).await? {
+                    let dir = dir.clone();
+                    let write = move || level.append(&chunk, block_bytes, &dir).map(|()| level);
+                    level = self.env.run_blocking(write).await?;
+                }
             }
-            let mut reader = SortedReader::new(self.env.clone(), level.into_runs(), Arc::default());
-            height += 1;
-            level = self.take_level(height);
-            while let Some(chunk) = reader.next(self.buffer_bytes_max / 8).await? {
-                let dir = dir.clone();
-                let write = move || level.append(&chunk, block_bytes, &dir).map(|()| level);
-                level = self.env.run_blocking(write).await?;
-            }
-        }
+        })
     }
 
     fn take_level(&mut self, height: usize) -> Level {
