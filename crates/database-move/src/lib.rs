@@ -8,6 +8,7 @@
 //! ```
 //! The command is only a client of both servers, and keeps its `state` in the target. So it can be killed at any time,
 //! and run again from any machine. docs/internals/moves.md has the invariants MV1 to MV8.
+#![deny(clippy::print_stdout, clippy::print_stderr)] // They panic on a closed pipe: see `base::output`.
 
 mod address;
 mod dump;

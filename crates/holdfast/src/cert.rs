@@ -104,7 +104,7 @@ impl CertOptions {
             bail!("{} exists; --overwrite replaces it", path.display());
         }
         files::write_pair((certificate, key), (&issued.certificate, &issued.key))?;
-        println!("wrote {} and {}, valid until {}", certificate.display(), key.display(), issued.expires);
+        base::outln!("wrote {} and {}, valid until {}", certificate.display(), key.display(), issued.expires);
         Ok(())
     }
 }

@@ -1,8 +1,6 @@
 //! `holdfast completions`: prints the completion script of a shell.
 
-use std::io::Write as _;
-
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use clap::{Args, CommandFactory as _, ValueEnum};
 
 use crate::options::Cli;
@@ -23,7 +21,8 @@ enum Shell {
 
 /// Writes the script to standard output.
 pub fn run(options: &CompletionOptions) -> Result<()> {
-    std::io::stdout().write_all(&script(options.shell)).context("cannot write to standard output")
+    base::outln!("{}", String::from_utf8(script(options.shell))?.trim_end());
+    Ok(())
 }
 
 /// The script is made in memory, because the generators panic if a write fails.

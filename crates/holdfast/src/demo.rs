@@ -21,8 +21,10 @@ use crate::options::{DemoOptions, WrongOption};
 const LOGS: &str = "logs";
 /// After this time without progress, the demo says where to find out what the nodes wait for.
 const SLOW_START: Duration = Duration::from_secs(20);
+/// Tells a node its position, so that node 1 has the first port, node 2 the next one, and so on.
+const RANK_VARIABLE: &str = "HOLDFAST_DEMO_RANK";
 
-/// Starts the nodes, prints how to connect, waits for Ctrl-C or SIGTERM, and stops the nodes.
+/// Starts the nodes, and prints how to connect. Stops them at Ctrl-C or SIGTERM, or when nobody reads the output.
 pub fn run(options: &DemoOptions) -> Result<()> {
     if options.nodes == 0 {
         return Err(WrongOption("--nodes must be at least 1".to_owned()).into());
@@ -32,9 +34,18 @@ pub fn run(options: &DemoOptions) -> Result<()> {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let done = runtime.block_on(demo(options));
-    // Does not wait for the thread that reads from the terminal.
+    // Does not wait for the threads that watch the input and the output.
     runtime.shutdown_background();
     done
+}
+
+/// The position of this node in the demo that has started it, if any.
+///
+/// # Errors
+/// If the variable is malformed.
+pub fn founder_rank() -> Result<Option<u16>> {
+    let rank = std::env::var(RANK_VARIABLE).ok().map(|text| text.parse::<u16>()).transpose();
+    rank.with_context(|| format!("{RANK_VARIABLE} must be a number from 0 to 65535"))
 }
 
 async fn demo(options: &DemoOptions) -> Result<()> {
@@ -57,10 +68,14 @@ async fn demo(options: &DemoOptions) -> Result<()> {
     let mut nodes =
         specs.iter().map(|spec| Node::start(spec, &specs, &sender)).collect::<Result<Vec<_>>>()?;
     let (mut lines, mut starting) = (terminal_lines(), nodes.len());
+    let mut output_closed = tokio::task::spawn_blocking(wait_until_output_is_closed);
     loop {
         tokio::select! {
+            // Ctrl-C reaches the nodes too. Their end is then no failure.
+            biased;
             _ = interrupt.recv() => break,
             _ = terminate.recv() => break,
+            _ = &mut output_closed => break,
             Some((at, event)) = events.recv() => match event {
                 Event::Ready { id, sql_addr, http_addr } => {
                     (nodes[at].id, nodes[at].sql_addr, nodes[at].http_addr) = (id, sql_addr, http_addr);
@@ -81,7 +96,7 @@ async fn demo(options: &DemoOptions) -> Result<()> {
                     );
                     ensure!(nodes.len() > 1, "the node has stopped ({status})");
                     let id = &nodes[at].id;
-                    println!("\nnode {id} has stopped ({status}). Press Enter to restart it.");
+                    base::outln!("\nnode {id} has stopped ({status}). Press Enter to restart it.");
                 }
             },
             Some(line) = lines.recv() => match line.trim().strip_prefix("kill") {
@@ -95,11 +110,11 @@ async fn demo(options: &DemoOptions) -> Result<()> {
                 }
             },
             () = tokio::time::sleep(SLOW_START), if starting > 0 => {
-                eprintln!("The nodes are still starting. Their logs are in {}.", dir.join(LOGS).display());
+                base::errln!("The nodes are still starting. Their logs are in {}.", dir.join(LOGS).display());
             }
         }
     }
-    println!("\nstopping");
+    base::outln!("\nstopping");
     // All at once: if they stopped one after the other, the last ones would wait for a quorum.
     nodes.iter().for_each(Node::terminate);
     nodes.iter_mut().try_for_each(Node::wait_for_end)
@@ -111,24 +126,24 @@ fn print_cluster(nodes: &[Node], dir: &Path, temporary: bool) {
         1 => "1 node".to_owned(),
         n => format!("{n} nodes"),
     };
-    println!("\nHoldfast is running: {count} on this machine.");
+    base::outln!("\nHoldfast is running: {count} on this machine.");
     let mut by_id: Vec<&Node> = nodes.iter().collect();
     by_id.sort_by_key(|node| (node.region, &node.id));
     by_id.into_iter().for_each(Node::print);
-    println!("  console   http://{}/", nodes[0].http_addr);
-    println!("  metrics   http://{}/metrics", nodes[0].http_addr);
-    println!("  logs      {}", dir.join(LOGS).display());
+    base::outln!("  console   http://{}/", nodes[0].http_addr);
+    base::outln!("  metrics   http://{}/metrics", nodes[0].http_addr);
+    base::outln!("  logs      {}", dir.join(LOGS).display());
     if nodes.len() > 1 {
-        println!("  kill      type `kill N` here, where N is the number or the SQL port of a node");
+        base::outln!("  kill      type `kill N` here, where N is the number or the SQL port of a node");
     }
     if nodes[0].region.is_some() {
-        println!("  regions   round trips: {}. `kill asia` kills a whole region", regions::describe());
+        base::outln!("  regions   round trips: {}. `kill asia` kills a whole region", regions::describe());
     }
-    println!("  stop      Ctrl-C");
+    base::outln!("  stop      Ctrl-C");
     if temporary {
-        println!("The data will be deleted at the end. Use --data-dir DIR to keep them.");
+        base::outln!("The data will be deleted at the end. Use --data-dir DIR to keep them.");
     } else {
-        println!("The data are in {}.", dir.display());
+        base::outln!("The data are in {}.", dir.display());
     }
 }
 
@@ -140,7 +155,7 @@ fn kill(nodes: &mut [Node], name: &str) -> Result<()> {
         .filter(|node| node.id == name || node.sql_addr.ends_with(&port) || node.region == Some(name))
         .collect();
     if named.is_empty() {
-        println!("`kill` needs the number or the SQL port of a running node, as in `kill 2`.");
+        base::outln!("`kill` needs the number or the SQL port of a running node, as in `kill 2`.");
     }
     named.into_iter().try_for_each(|node| node.child.kill().context("cannot kill the node"))
 }
@@ -156,6 +171,14 @@ fn terminal_lines() -> mpsc::UnboundedReceiver<String> {
         }
     });
     lines
+}
+
+/// Returns when nobody can read standard output any more, as after `| head`. For a file, it never returns.
+fn wait_until_output_is_closed() {
+    // Without any events, poll reports only an error or a hangup.
+    let mut output = libc::pollfd { fd: libc::STDOUT_FILENO, events: 0, revents: 0 };
+    // SAFETY: a plain system call with one valid entry. It fails if a signal interrupts it, and is then repeated.
+    while unsafe { libc::poll(&raw mut output, 1, -1) } <= 0 {}
 }
 
 /// The directory and the addresses of a node.
@@ -190,7 +213,7 @@ fn specs(options: &DemoOptions, dir: &Path, free_ports: &mut FreePorts) -> Resul
             compatibility: options.compatibility.clone(),
             number: usize::from(number),
             dir: dir.join(format!("node{}", number + 1)),
-            // One for all, because the nodes get their ids in any order.
+            // One for all, so that each node can read the files of the others.
             external_io_dir: options.external_io_dir.clone().unwrap_or_else(|| dir.join("external")),
             // Named after the port, because the id is not known yet.
             log: dir.join(LOGS).join(format!("{sql_port}.log")),
@@ -236,6 +259,7 @@ impl Node {
         command.args(["--http-addr", &spec.http_addr]);
         command.args(spec.compatibility.iter().map(|name| format!("--compatibility={name}")));
         command.args(["--bootstrap-expect", &all.len().to_string(), "--insecure"]);
+        command.env(RANK_VARIABLE, spec.number.to_string());
         // These may be set for another cluster, and conflict with --insecure.
         command.env_remove("HOLDFAST_CERTS_DIR").env_remove("HOLDFAST_HBA_FILE");
         if all.len() > 1 {
@@ -267,7 +291,9 @@ impl Node {
     fn print(&self) {
         let (id, addr, pid) = (&self.id, &self.sql_addr, self.child.id());
         let region = self.region.map(|region| format!("{region:6}")).unwrap_or_default();
-        println!("  node {id}    {region}psql postgres://root@{addr}/holdfast     to kill it: kill -9 {pid}");
+        base::outln!(
+            "  node {id}    {region}psql postgres://root@{addr}/holdfast     to kill it: kill -9 {pid}"
+        );
     }
 
     /// SIGTERM.
@@ -282,7 +308,7 @@ impl Node {
     fn reap(&mut self) -> Result<ExitStatus> {
         let status = self.child.wait()?;
         self.ended = true;
-        if !status.success() && status.signal() != Some(libc::SIGKILL) {
+        if !has_stopped_on_request(status) && status.signal() != Some(libc::SIGKILL) {
             self.log.show_end()?;
         }
         Ok(status)
@@ -293,8 +319,17 @@ impl Node {
             return Ok(());
         }
         let status = self.reap()?;
-        if status.success() { Ok(()) } else { Err(anyhow!("node {} ended with {status}", self.id)) }
+        if has_stopped_on_request(status) {
+            Ok(())
+        } else {
+            Err(anyhow!("node {} ended with {status}", self.id))
+        }
     }
+}
+
+/// A node that has only just been started has no handlers for signals yet, so SIGINT or SIGTERM ends it directly.
+fn has_stopped_on_request(status: ExitStatus) -> bool {
+    status.success() || matches!(status.signal(), Some(libc::SIGINT | libc::SIGTERM))
 }
 
 /// Reads a node's output until it serves; `None` if it ends before that.

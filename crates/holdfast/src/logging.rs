@@ -40,7 +40,7 @@ pub fn to_stderr(json: bool) -> Arc<dyn LogFilter> {
     let given = std::env::var("HOLDFAST_LOG").ok().and_then(|text| match EnvFilter::try_new(&text) {
         Ok(_) => Some(text),
         Err(error) => {
-            eprintln!("HOLDFAST_LOG is ignored: {error}");
+            base::errln!("HOLDFAST_LOG is ignored: {error}");
             None
         }
     });
@@ -114,13 +114,13 @@ pub async fn log_level(options: &LogLevelOptions) -> Result<()> {
         None => LogChange::Keep,
     };
     if !options.all {
-        println!("{}", change_filter(&options.node, &change).await?);
+        base::outln!("{}", change_filter(&options.node, &change).await?);
         return Ok(());
     }
     let mut failures = Vec::new();
     for node in options.node.nodes().await? {
         match change_filter(&options.node.at(&node.address), &change).await {
-            Ok(filter) => println!("node {}: {filter}", node.node_id),
+            Ok(filter) => base::outln!("node {}: {filter}", node.node_id),
             Err(error) => failures.push(format!("node {}: {error:#}", node.node_id)),
         }
     }

@@ -1,4 +1,5 @@
 //! The `holdfast` binary: command line, configuration file, data directory, RocksDB.
+#![deny(clippy::print_stdout, clippy::print_stderr)] // They panic on a closed pipe: see `base::output`.
 
 mod allocator;
 mod backup;
@@ -70,12 +71,16 @@ fn main() -> ExitCode {
         Command::Debug(command) => debug::run(command),
         Command::Completions(options) => completions::run(&options),
     };
+    let done = done.and_then(|()| match base::output::failure() {
+        Some(error) => Err(anyhow::anyhow!("cannot write to standard output: {error}")),
+        None => Ok(()),
+    });
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(e) => {
             // Always one line, for scripts and logs.
             let line = format!("{e:#}").replace('\n', " ");
-            eprintln!("holdfast: {line}");
+            base::errln!("holdfast: {line}");
             ExitCode::from(exit_status(&e))
         }
     }

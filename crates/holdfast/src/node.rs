@@ -26,23 +26,23 @@ pub fn run(command: NodeCommand) -> Result<()> {
         match command {
             NodeCommand::Ls(options) => {
                 let nodes = options.nodes().await?;
-                println!("{:>4}  {:<6}  address", "node", "state");
+                base::outln!("{:>4}  {:<6}  address", "node", "state");
                 for node in nodes {
-                    println!("{:>4}  {:<6}  {}", node.node_id, state(&node), node.address);
+                    base::outln!("{:>4}  {:<6}  {}", node.node_id, state(&node), node.address);
                 }
                 Ok(())
             }
             NodeCommand::Status(options) => status(&options).await,
             NodeCommand::Drain(options) => {
                 options.call(async |node| node.drain().await).await?;
-                println!("{} is draining", options.rpc_addr);
+                base::outln!("{} is draining", options.rpc_addr);
                 Ok(())
             }
             NodeCommand::LogLevel(options) => crate::logging::log_level(&options).await,
             NodeCommand::Decommission(options) => decommission(&options).await,
             NodeCommand::Recommission(options) => {
                 options.through.call(async |node| node.recommission(&options.nodes).await).await?;
-                println!("the nodes stay in the cluster");
+                base::outln!("the nodes stay in the cluster");
                 Ok(())
             }
         }
@@ -63,12 +63,12 @@ async fn status(options: &NodeOptions) -> Result<()> {
     match options.status().await {
         Ok(status) => {
             show_placement(&status);
-            println!("\n{}", cluster_version::describe(&status.version_report()).join("\n"));
+            base::outln!("\n{}", cluster_version::describe(&status.version_report()).join("\n"));
         }
         Err(error) if matches!(error.downcast_ref(), Some(AdminError::TooOld { .. })) => {
             let nodes = options.nodes().await?;
             show_placement(&GetStatusResponse { nodes, ..GetStatusResponse::default() });
-            println!(
+            base::outln!(
                 "\n{} has a binary of version {}, which reports no more",
                 options.rpc_addr,
                 Version::INITIAL
@@ -80,11 +80,11 @@ async fn status(options: &NodeOptions) -> Result<()> {
 }
 
 fn show_placement(status: &GetStatusResponse) {
-    println!("node  state    replicas  leaders       size  locality");
+    base::outln!("node  state    replicas  leaders       size  locality");
     for node in &status.nodes {
         let id = node.node_id;
         let Some(known) = status.placements.get(&id) else {
-            println!("{id:>4}  {}", state(node));
+            base::outln!("{id:>4}  {}", state(node));
             continue;
         };
         let state = if known.leaving { "leaving" } else { state(node) };
@@ -93,10 +93,10 @@ fn show_placement(status: &GetStatusResponse) {
             "{id:>4}  {state:<7}  {:>8}  {:>7}  {size:>6.0} MB  {}",
             known.replica_count, known.leader_count, known.locality
         );
-        println!("{}", line.trim_end());
+        base::outln!("{}", line.trim_end());
     }
     for node in status.nodes.iter().filter(|node| !node.sickness.is_empty()) {
-        println!("\nnode {} is sick: {}", node.node_id, node.sickness);
+        base::outln!("\nnode {} is sick: {}", node.node_id, node.sickness);
     }
 }
 
@@ -121,11 +121,11 @@ async fn decommission(options: &DepartureOptions) -> Result<()> {
         let now: Vec<String> =
             remaining.map(|id| format!("node {id}: {} replicas left", replicas(id))).collect();
         if now.is_empty() {
-            println!("done: the nodes have left the cluster. Their data directories can be deleted");
+            base::outln!("done: the nodes have left the cluster. Their data directories can be deleted");
             return Ok(());
         }
         if shown.as_ref() != Some(&now) {
-            println!("{}", now.join(", "));
+            base::outln!("{}", now.join(", "));
             shown = Some(now);
         }
         tokio::time::sleep(LOOK_EVERY).await;

@@ -356,8 +356,8 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         () = node.asked_to_stop() => true,
         never = noting => never,
         never = reloading => never,
-        never = rotating => match never {},
-        never = measuring => match never {},
+        never = rotating => never,
+        never = measuring => never,
         () = supervision.watch(&env, &node) => {
             is_damaged = true;
             true
@@ -433,6 +433,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         telemetry,
         join: settings.join.clone(),
         bootstrap_expect: settings.bootstrap_expect,
+        founder_rank: crate::demo::founder_rank()?,
         identity: None,
         hold_version: settings.hold_version,
         clock: settings.clock,
@@ -526,6 +527,8 @@ fn report_start(settings: &NodeSettings, is_new: bool) {
 fn announce(lines: &str) -> Result<()> {
     let mut out = std::io::stdout().lock();
     match writeln!(out, "{lines}").and_then(|()| out.flush()) {
+        // A node serves even if nobody reads its output.
+        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
         // After a restart, the reader of standard output may be gone.
         Err(_) if repair::was_restarted() => Ok(()),
         written => written.context("cannot write to standard output"),

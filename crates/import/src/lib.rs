@@ -7,6 +7,7 @@
 //!
 //! Each batch is one transaction, which also stores how many statements and rows have been loaded ([`journal`]). So an
 //! import that was interrupted continues where it was.
+#![deny(clippy::print_stdout, clippy::print_stderr)] // They panic on a closed pipe: see `base::output`.
 
 mod copy_row;
 mod csv;

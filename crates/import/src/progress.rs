@@ -43,7 +43,7 @@ impl Progress {
 
     /// Prints a line above the bar, on standard error.
     pub fn println(&self, line: &str) {
-        self.0.suspend(|| eprintln!("{line}"));
+        self.0.suspend(|| base::errln!("{line}"));
     }
 
     /// Removes the bar.

@@ -99,7 +99,7 @@ async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Resul
         return Ok(false);
     }
     if journal.position.items > 0 {
-        eprintln!("{name}: continuing after {}", count(journal.position.rows, "row"));
+        base::errln!("{name}: continuing after {}", count(journal.position.rows, "row"));
     }
     for table in &plan.existing {
         source.set_existing(table, existing::columns(&client, table).await?);
@@ -150,7 +150,7 @@ fn say(line: std::fmt::Arguments<'_>) {
     if let Err(error) = writeln!(std::io::stdout(), "{line}")
         && error.kind() != std::io::ErrorKind::BrokenPipe
     {
-        eprintln!("cannot print \"{line}\": {error}");
+        base::errln!("cannot print \"{line}\": {error}");
     }
 }
 
@@ -196,7 +196,7 @@ async fn print_unwritable(url: &str, plan: &Plan, journal: &Journal) {
             say(format_args!("tables that cannot take rows as before:"));
             lines.iter().for_each(|line| say(format_args!("  {line}")));
         }
-        Err(error) => eprintln!("cannot check whether the tables take new rows: {error:#}"),
+        Err(error) => base::errln!("cannot check whether the tables take new rows: {error:#}"),
     }
 }
 

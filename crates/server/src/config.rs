@@ -45,6 +45,8 @@ pub struct Config {
     pub join: Vec<String>,
     /// Bootstrap a cluster when this many nodes see each other, if the disk is empty.
     pub bootstrap_expect: Option<u32>,
+    /// If all founders of a cluster have a rank, they get their node ids in that order. Otherwise the order is random.
+    pub founder_rank: Option<u16>,
     /// The identity in the data directory, for engines of older versions, which do not contain it.
     pub identity: Option<Identity>,
     /// The cluster version is not raised above this one, so that nodes can go back to an older binary.

@@ -526,6 +526,7 @@ pub fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &We
         advertise_addr: None,
         join: NODES[..3].iter().map(|node| format!("{node}:7433")).collect(),
         bootstrap_expect: Some(3),
+        founder_rank: None,
         identity: None,
         hold_version: None,
         clock: server::ClockConfig { lead: None, step_wait: CLOCK_STEP_WAIT },

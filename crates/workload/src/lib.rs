@@ -4,6 +4,7 @@
 //! commands (`init`, `run`, `check`) are the same for all workloads. docs/operate/workloads.md is the manual.
 //!
 //! Each workload has a schema of its own, and each statement names that schema, so no other table is ever touched.
+#![deny(clippy::print_stdout, clippy::print_stderr)] // They panic on a closed pipe: see `base::output`.
 
 mod bank;
 mod check;

@@ -54,7 +54,7 @@ pub async fn run(options: &Options) -> Result<()> {
     archive::write(&options.output, &files, now_ms / 1000)?;
     nodes.iter().for_each(report_gaps);
     let answered = nodes.iter().filter(|node| !node.files.is_empty()).count();
-    eprintln!("wrote {} with {answered} of {} nodes", archive::name(&options.output), nodes.len());
+    base::errln!("wrote {} with {answered} of {} nodes", archive::name(&options.output), nodes.len());
     Ok(())
 }
 
@@ -73,6 +73,6 @@ fn report_gaps(node: &NodeFiles) {
     gaps.sort_by_key(|(_, gap)| gap.reason.clone());
     for same in gaps.chunk_by(|one, next| one.1.reason == next.1.reason) {
         let names: Vec<&str> = same.iter().map(|(name, _)| *name).collect();
-        eprintln!("node {}: missing {}: {}", node.name(), names.join(", "), same[0].1.detail);
+        base::errln!("node {}: missing {}: {}", node.name(), names.join(", "), same[0].1.detail);
     }
 }

@@ -41,7 +41,7 @@ impl LogFile {
         self.file.read_to_end(&mut bytes)?;
         let text = String::from_utf8_lossy(&bytes);
         for line in text.lines().skip(text.lines().count().saturating_sub(SHOWN_LINES)) {
-            eprintln!("{line}");
+            base::errln!("{line}");
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 mod process;
 mod support;
 
+mod closed_output;
 mod cluster;
 mod data_directory;
 mod demo;

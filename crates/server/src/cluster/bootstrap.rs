@@ -89,9 +89,11 @@ struct State {
 }
 
 impl Bootstrap {
-    /// A founder with this address for other nodes, which agrees to cluster versions up to this one.
-    pub fn new(env: &Env, addr: String, version: Version) -> Arc<Bootstrap> {
-        let number = env.rng().next_u64();
+    /// A founder with this address for other nodes, which agrees to cluster versions up to this one. A `rank`
+    /// becomes the highest bits of its number, and so decides its node id.
+    pub fn new(env: &Env, addr: String, version: Version, rank: Option<u16>) -> Arc<Bootstrap> {
+        let random = env.rng().next_u64();
+        let number = rank.map_or(random, |rank| (u64::from(rank) << 48) | (random >> 16));
         let state = State { sees: vec![number], promised: None };
         Arc::new(Bootstrap { number, addr, version, state: Mutex::new(state) })
     }
@@ -272,7 +274,7 @@ mod tests {
         // A connection with TLS, and then also a transaction, at 300 ms for each round trip.
         for (question, millis) in [(Question::Meet, 1200), (join, 5000)] {
             let env = base::env::os::env().with_net(Arc::new(Far(Duration::from_millis(millis))));
-            let founder = Bootstrap::new(&env, "new:1".into(), Version::NEWEST);
+            let founder = Bootstrap::new(&env, "new:1".into(), Version::NEWEST, None);
             let Err(error) = founder.ask(&env, "far:1", question).await else { panic!("it has connected") };
             assert!(error.to_string().contains("the far node has answered"), "{error}");
         }

@@ -36,7 +36,8 @@ pub async fn load_or_join(
         return Ok((found, identity::load_nodes(&*engines.log)?));
     }
     first_use::begin(env, engines).await?;
-    let bootstrap = Bootstrap::new(env, advertised, upgrade::wanted(config.hold_version));
+    let bootstrap =
+        Bootstrap::new(env, advertised, upgrade::wanted(config.hold_version), config.founder_rank);
     join_service.set_bootstrap(bootstrap.clone());
     let wanted = BootstrapConfig { expect: config.bootstrap_expect, join: config.join.clone() };
     let JoinOutcome { identity: found, nodes, version } = bootstrap.run(env, &wanted).await;

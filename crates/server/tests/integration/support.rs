@@ -77,6 +77,7 @@ pub async fn start(
         advertise_addr: None,
         join: Vec::new(),
         bootstrap_expect: Some(1),
+        founder_rank: None,
         identity: None,
         hold_version: None,
         clock: server::ClockConfig::default(),
