@@ -3,7 +3,7 @@
 # Build it in the top folder of the repository:
 #
 #   cargo xtask build
-#   docker build -t localhost/holdfast:0.5.0 -f deploy/Dockerfile .
+#   docker build -t localhost/holdfast:0.6.0 -f deploy/Dockerfile .
 FROM debian:trixie-slim AS files
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends binutils ca-certificates
 COPY target/release/holdfast /holdfast

@@ -13,4 +13,4 @@ resources:
 images:
 - name: holdfast
   newName: localhost/holdfast    # the registry and name to which you pushed the image
-  newTag: 0.5.0
+  newTag: 0.6.0

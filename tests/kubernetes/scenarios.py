@@ -16,7 +16,7 @@ from .tools import BASE, CHART, EARLIER_BASE, INSECURE, ROOT
 
 # The name in docs/operate/machines.md, the one in the Kustomize base, and the target of the upgrade.
 IMAGES = DOCUMENTED_IMAGE, BASE_IMAGE, NEXT_IMAGE = (
-    "registry.example.com/holdfast:0.5.0", "localhost/holdfast:0.5.0", "localhost/holdfast:next")
+    "registry.example.com/holdfast:0.6.0", "localhost/holdfast:0.6.0", "localhost/holdfast:next")
 # The image of the cluster that `earlier_base` begins with.
 EARLIER_IMAGE = "localhost/holdfast:earlier"
 ZONES = {"node-1": "a", "node-2": "b", "node-3": "c", "node-4": "a"}

@@ -144,12 +144,11 @@ impl Manifest {
     }
 
     pub(crate) fn encode(&self, key: Option<&ChainKey>) -> Bytes {
-        let raw = postcard::to_allocvec(self).expect("postcard takes all of its types");
+        let raw = postcard::to_vec(self).expect("postcard takes all of its types");
         let encryption = key.map(|key| (key.derivation, sealing::random()));
         let header =
             Header { format: FORMAT, file: self.name.manifest(), encryption, raw_bytes: raw.len() as u64 };
-        let mut file =
-            [MAGIC, &postcard::to_allocvec(&header).expect("postcard takes all of its types")].concat();
+        let mut file = [MAGIC, &postcard::to_vec(&header).expect("postcard takes all of its types")].concat();
         let mut body = compress(&raw);
         if let Some((key, (_, salt))) = key.zip(encryption) {
             key.of_file(&salt, &self.name.manifest()).seal(0, &file, &mut body);

@@ -75,7 +75,7 @@ impl RunWriter {
         let OpenFile { key, mut bytes, index, .. } = std::mem::take(&mut self.file);
         let (Some(first), Some(last)) = (index.first(), index.last()) else { return Ok(None) };
         let (first, last) = (first.first.clone(), last.last.clone());
-        let raw = postcard::to_allocvec(&index).expect("postcard takes all of its types");
+        let raw = postcard::to_vec(&index).expect("postcard takes all of its types");
         let index = Section::write(&raw, key.as_ref().map(|(_, key)| key), INDEX_NONCE, &mut bytes);
         let (name, path, salt) = (self.name(), self.path(), key.map(|(salt, _)| salt));
         let file = FileRef { name, bytes: bytes.len() as u64, first, last, index, salt };

@@ -16,9 +16,9 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use hybrid_clock::Uptime;
 use parking_lot::Mutex;
-use rand::rngs::OsRng;
-use rand::{Rng as _, RngCore, SeedableRng};
-use rand_chacha::ChaCha12Rng;
+use rand::rand_core::UnwrapErr;
+use rand::rngs::{ChaCha12Rng, SysRng};
+use rand::{RngExt as _, SeedableRng};
 
 use crate::topology::Topology;
 pub use cpu::{Cpu, CpuReading, ModelCpu};
@@ -272,11 +272,11 @@ impl Rng {
         self.draw(|source| source.fill_bytes(buf));
     }
 
-    fn draw<T>(&self, from: impl FnOnce(&mut dyn RngCore) -> T) -> T {
+    fn draw<T>(&self, from: impl FnOnce(&mut dyn rand::Rng) -> T) -> T {
         match &self.0 {
             Source::Seeded(stream) => from(&mut *stream.lock()),
             // The system's generator does not fail once it has worked, and `os::env` has used it.
-            Source::System => from(&mut rand::TryRngCore::unwrap_err(OsRng)),
+            Source::System => from(&mut UnwrapErr(SysRng)),
             Source::PerThread => from(&mut rand::rng()),
         }
     }

@@ -26,16 +26,19 @@ macro_rules! id {
 
 id!(
     /// A node. The cluster assigns the id, and the data directory stores it.
-    NodeId, "n"
+    NodeId,
+    "n"
 );
 id!(
     /// A range: a span of the keyspace that one Raft group replicates.
-    RangeId, "r"
+    RangeId,
+    "r"
 );
 id!(
     /// One run of a node's process; each start has a new id. The state that an earlier run had in memory (locks, write
     /// buffers) is lost.
-    ProcessId, "p"
+    ProcessId,
+    "p"
 );
 
 /// A transaction. Every attempt and every replay has a new id (T5a).

@@ -17,6 +17,7 @@ pub mod long_polls;
 pub mod map;
 pub mod memory;
 pub mod metrics;
+pub mod output;
 pub mod percent;
 pub mod planted;
 pub mod read_sources;
@@ -26,6 +27,7 @@ pub mod thresholds;
 pub mod topology;
 pub mod trace;
 pub mod version;
+pub mod volume;
 
 pub use hybrid_clock::{Timestamp, Uptime};
 pub use ids::{NodeId, ProcessId, RangeId, TxnId};
@@ -33,3 +35,4 @@ pub use ids::{NodeId, ProcessId, RangeId, TxnId};
 #[doc(hidden)]
 pub use inventory;
 pub use key::{Key, Span};
+pub use unicode;

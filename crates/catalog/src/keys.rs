@@ -349,7 +349,7 @@ pub fn all_statistics() -> Span {
 
 /// The time and the values of the statistics of a table that were taken in the background.
 pub fn background_statistics(id: DescriptorId) -> [Key; 2] {
-    [b't', b's'].map(|kind| {
+    b"ts".map(|kind| {
         let mut key = apart(kind);
         put_u32(&mut key, id.0);
         Key::from(key)

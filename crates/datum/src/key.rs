@@ -412,7 +412,7 @@ fn encode_numeric(n: &Numeric, out: &mut Vec<u8>) {
     }
     let weight = digits.len() as i32 / 2 - 1 - i32::from(scale.div_ceil(2));
     out.extend_from_slice(&((weight + WEIGHT_BIAS) as u32).to_be_bytes()[1..]);
-    let pairs = digits.chunks_exact(2).map(|pair| (pair[0] - b'0') * 10 + (pair[1] - b'0') + 1);
+    let pairs = digits.as_chunks().0.iter().map(|[tens, ones]| (tens - b'0') * 10 + (ones - b'0') + 1);
     out.extend(pairs);
     while out.last() == Some(&1) {
         out.pop();

@@ -84,12 +84,12 @@ pub(crate) fn lookup3(bytes: &[u8], seed: u64) -> u64 {
         add(&mut state, [(seed >> 32) as u32, seed as u32, 0]);
         mix(&mut state);
     }
-    let mut blocks = bytes.chunks_exact(12);
-    for block in &mut blocks {
+    let (blocks, rest) = bytes.as_chunks::<12>();
+    for block in blocks {
         add(&mut state, words(block));
         mix(&mut state);
     }
-    let [a, b, c] = words(blocks.remainder());
+    let [a, b, c] = words(rest);
     add(&mut state, [a, b, c << 8]);
     for (round, bits) in [14, 11, 25, 16, 4, 14, 24].into_iter().enumerate() {
         let (to, from) = ((round + 2) % 3, (round + 1) % 3);

@@ -128,11 +128,11 @@ impl Folder {
     /// The volume may have the data of a node too, which stops taking writes when it is nearly full.
     fn check_room(&self) -> io::Result<()> {
         // Some network file systems do not tell.
-        let Some(volume) = self.root.ancestors().find_map(|path| fs2::statvfs(path).ok()) else {
+        let Some(volume) = self.root.ancestors().find_map(|path| base::volume::Volume::of(path).ok()) else {
             return Ok(());
         };
-        if volume.available_space() < LEFT_FREE_BYTES.min(volume.total_space() / 4) {
-            let why = format!("only {} MiB are free on its volume", volume.available_space() >> 20);
+        if volume.available_bytes < LEFT_FREE_BYTES.min(volume.total_bytes / 4) {
+            let why = format!("only {} MiB are free on its volume", volume.available_bytes >> 20);
             return Err(io::Error::new(ErrorKind::StorageFull, why));
         }
         Ok(())

@@ -9,7 +9,6 @@
 //! As in PostgreSQL, answers are written at ReadyForQuery, Flush, an error and the start of COPY FROM, and when the buffer
 //! is full. Drivers rely on this: psycopg takes a result that arrives earlier for that of the pipeline's last query.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -163,7 +162,7 @@ fn greet<W: AsyncWrite + Unpin + Send>(sink: &mut ClientSink<W>, session: &Sessi
 
 /// Closes the connection of a session that does not end, because it waits for the disk of a sick node. Its client would
 /// otherwise wait for longer than at a node that has crashed.
-async fn hang_up_if_sick<W: AsyncWrite + Unpin + Send>(gateway: &Gateway, wire: &Wire<W>) -> Infallible {
+async fn hang_up_if_sick<W: AsyncWrite + Unpin + Send>(gateway: &Gateway, wire: &Wire<W>) -> ! {
     tokio::time::sleep(HANG_UP_AFTER).await;
     if gateway.refusal().is_some() {
         wire.shutdown().await;
@@ -204,7 +203,7 @@ macro_rules! watched {
                 tokio::select! {
                     biased;
                     done = call => done,
-                    never = Box::pin($crate::conn::hang_up_if_sick($self.gateway, wire)) => match never {},
+                    never = Box::pin($crate::conn::hang_up_if_sick($self.gateway, wire)) => never,
                 }
             }
             () = async {

@@ -55,7 +55,7 @@ impl Buffers {
     }
 
     pub fn push(&self, record: &Record) {
-        let encoded = postcard::to_allocvec(record).ok().filter(|bytes| bytes.len() <= RECORD_BYTES_MAX);
+        let encoded = postcard::to_vec(record).ok().filter(|bytes| bytes.len() <= RECORD_BYTES_MAX);
         let Some(encoded) = encoded.map(Arc::<[u8]>::from) else {
             self.dropped.inc();
             return;

@@ -71,7 +71,7 @@ impl Record {
 
     /// Its approximate size in memory. The encoded size stands for its texts.
     pub fn memory_bytes(&self) -> u64 {
-        (size_of::<Record>() + postcard::experimental::serialized_size(self).unwrap_or(0)) as u64
+        (size_of::<Record>() + postcard::serialized_size(self).unwrap_or(0)) as u64
     }
 }
 

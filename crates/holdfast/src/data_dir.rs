@@ -15,14 +15,13 @@
 //! [`DataDir::release`].
 #![allow(clippy::disallowed_methods)] // Only the binary uses the real file system.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, bail};
 use base::NodeId;
 use base::version::Version;
-use fs2::FileExt as _;
 
 const TITLE: &str = "holdfast data directory, format ";
 const FORMAT: &str = "holdfast data directory, format 1";
@@ -77,13 +76,12 @@ impl DataDir {
             .write(true)
             .open(path.join("LOCK"))
             .map_err(|e| anyhow!("cannot write to data directory {shown}: {}", cause(&e)))?;
-        if let Err(e) = lock.try_lock_exclusive() {
-            if e.kind() == fs2::lock_contended_error().kind() {
-                bail!(
-                    "data directory {shown} is in use by another process: stop it, or choose another --data-dir"
-                );
-            }
-            bail!("cannot lock data directory {shown}: {}", cause(&e));
+        match lock.try_lock() {
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => bail!(
+                "data directory {shown} is in use by another process: stop it, or choose another --data-dir"
+            ),
+            Err(TryLockError::Error(e)) => bail!("cannot lock data directory {shown}: {}", cause(&e)),
         }
         empty_if_released(path).with_context(|| format!("cannot empty data directory {shown}"))?;
         let (recorded, version) = match std::fs::read(path.join("IDENTITY")) {
@@ -200,7 +198,8 @@ impl DataDir {
     /// # Errors
     /// If fewer bytes are free than a node keeps in reserve.
     pub fn check_free_space(&self, reserve_bytes: u64) -> Result<()> {
-        let free_bytes = fs2::available_space(&self.path).unwrap_or(u64::MAX);
+        let free_bytes =
+            base::volume::Volume::of(&self.path).map_or(u64::MAX, |volume| volume.available_bytes);
         if free_bytes < reserve_bytes {
             bail!(
                 "the disk of data directory {} is almost full: {} MiB are free, and a node keeps {} MiB in reserve",

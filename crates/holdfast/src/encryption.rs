@@ -1,6 +1,5 @@
 //! [`Encryption`]: the options of encryption at rest, and the task that rotates the data keys.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -75,12 +74,7 @@ impl Encryption {
     }
 
     /// Sets the metrics, so that they are right when the node is ready. Returns the task that rotates the data keys.
-    pub async fn rotate(
-        &self,
-        env: &Env,
-        rocks: &RocksEngines,
-        metrics: &Registry,
-    ) -> BoxFuture<'static, Infallible> {
+    pub async fn rotate(&self, env: &Env, rocks: &RocksEngines, metrics: &Registry) -> BoxFuture<'static, !> {
         let gauge = |name, help| metrics.gauge(name, &[], help);
         let keys = gauge(
             "encryption_data_keys",
@@ -112,7 +106,7 @@ struct Rotator {
 }
 
 impl Rotator {
-    async fn run(self) -> Infallible {
+    async fn run(self) -> ! {
         loop {
             let begun = Instant::now();
             let pause = match self.step().await {

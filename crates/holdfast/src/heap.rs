@@ -2,7 +2,6 @@
 //!
 //! Rust's values and the blocks of the cache come from mimalloc. The rest of RocksDB uses the C library.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use base::metrics::Registry;
@@ -10,13 +9,8 @@ use base::metrics::Registry;
 /// The time between two updates of the gauges. It is also the time for which mimalloc keeps freed pages.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-unsafe extern "C" {
-    fn mi_option_set(option: libc::c_int, value: libc::c_long);
-    fn mi_collect(force: bool);
-}
-
 /// Sets the gauges of the heap and of the tasks. The future keeps them up to date, and returns freed pages.
-pub fn watch(metrics: &Registry) -> impl Future<Output = Infallible> + use<> {
+pub fn watch(metrics: &Registry) -> impl Future<Output = !> + use<> {
     let help = "Memory that the node has allocated and not freed, without that of the storage engine.";
     let heap = metrics.gauge("memory_heap_bytes", &[], help);
     let tasks = metrics.gauge("tasks", &[], "Asynchronous tasks that have not ended.");
@@ -30,8 +24,7 @@ pub fn watch(metrics: &Registry) -> impl Future<Output = Infallible> + use<> {
             tokio::time::sleep(LOOK_EVERY).await;
             update();
             // By itself mimalloc returns pages only while it is busy, so an idle node would keep them.
-            // SAFETY: any thread may call it at any time.
-            unsafe { mi_collect(false) };
+            mimalloc::collect(false);
         }
     }
 }
@@ -51,15 +44,11 @@ pub fn return_large_buffers() {
 /// Makes both allocators give freed memory back to the kernel at once. That costs page faults. But after a large
 /// transaction they would keep more than 200 MB.
 pub fn return_freed_memory() {
-    /// `mi_option_purge_delay`, in milliseconds.
-    const PURGE_DELAY: libc::c_int = 15;
+    mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 0);
+    #[cfg(target_env = "gnu")]
     // SAFETY: these calls only set options, and may be made at any time.
     unsafe {
-        mi_option_set(PURGE_DELAY, 0);
-        #[cfg(target_env = "gnu")]
-        {
-            libc::mallopt(libc::M_MMAP_THRESHOLD, 128 << 10);
-            libc::mallopt(libc::M_ARENA_MAX, 2);
-        }
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 128 << 10);
+        libc::mallopt(libc::M_ARENA_MAX, 2);
     }
 }

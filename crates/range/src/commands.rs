@@ -158,7 +158,7 @@ pub(crate) struct WantedLocks<'a> {
     /// The HLC at the start of the commit (T9).
     pub start_ts: Timestamp,
     /// The first is the first write key.
-    pub keys: SmallVec<[(&'a Key, LockStrength); 1]>,
+    pub keys: SmallVec<(&'a Key, LockStrength), 1>,
     /// What to do if other transactions hold conflicting locks.
     pub policy: WaitPolicy,
 }

@@ -25,7 +25,7 @@ use crate::proposer::Fate;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Footprint {
     /// Single keys.
-    pub keys: SmallVec<[Key; 1]>,
+    pub keys: SmallVec<Key, 1>,
     /// Spans, if the keys are not known in advance.
     pub spans: Vec<Span>,
     /// The anchor whose record it may change.
@@ -53,7 +53,7 @@ const NOT_APPLIED: u8 = 2;
 const UNKNOWN: u8 = 3;
 
 /// Several commands.
-pub(crate) type Commands = SmallVec<[Arc<Command>; 4]>;
+pub(crate) type Commands = SmallVec<Arc<Command>, 4>;
 
 impl Command {
     /// What it may write.

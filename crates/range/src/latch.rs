@@ -42,8 +42,8 @@ impl Mode {
 /// What a command latches.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LatchSet {
-    points: SmallVec<[(Key, Mode); 2]>,
-    spans: SmallVec<[(Span, Mode); 1]>,
+    points: SmallVec<(Key, Mode), 2>,
+    spans: SmallVec<(Span, Mode), 1>,
 }
 
 impl LatchSet {
@@ -81,18 +81,18 @@ struct Inner {
     /// In the order of the acquisitions.
     spans: Vec<(u64, Span, Mode)>,
     /// The tasks that wait for the release of an acquisition. They wake when their sender is dropped.
-    waits: HashMap<u64, SmallVec<[oneshot::Sender<()>; 1]>>,
+    waits: HashMap<u64, SmallVec<oneshot::Sender<()>, 1>>,
 }
 
 /// The acquisitions of one key, in their order.
 #[derive(Default)]
 struct Point {
-    shared: SmallVec<[u64; 2]>,
-    exclusive: SmallVec<[u64; 2]>,
+    shared: SmallVec<u64, 2>,
+    exclusive: SmallVec<u64, 2>,
 }
 
 impl Point {
-    fn of(&mut self, mode: Mode) -> &mut SmallVec<[u64; 2]> {
+    fn of(&mut self, mode: Mode) -> &mut SmallVec<u64, 2> {
         match mode {
             Mode::Shared => &mut self.shared,
             Mode::Exclusive => &mut self.exclusive,

@@ -96,7 +96,7 @@ struct Inner {
     /// Transactions whose locks a split has put into several ranges, with the other ranges: the request that ends
     /// such a transaction may reach only one of them. (If another node leads the other range, the locks there are
     /// lost already. The entry may then stay until this incarnation ends.)
-    elsewhere: HashMap<TxnId, SmallVec<[RangeId; 1]>>,
+    elsewhere: HashMap<TxnId, SmallVec<RangeId, 1>>,
     packed: BTreeMap<TxnId, PackedLocks>,
     /// The number of locks in `queues`.
     held: usize,

@@ -44,7 +44,7 @@ pub(crate) struct RmwQueue {
 #[derive(Default)]
 struct Inner {
     rows: HashMap<Key, Row>,
-    by_txn: HashMap<TxnId, SmallVec<[Key; 1]>>,
+    by_txn: HashMap<TxnId, SmallVec<Key, 1>>,
 }
 
 struct Row {

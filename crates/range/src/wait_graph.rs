@@ -45,7 +45,7 @@ pub struct WaitGraph {
 struct Inner {
     next: u64,
     /// A transaction may wait for several locks at once.
-    waits: HashMap<TxnId, SmallVec<[Place; 1]>>,
+    waits: HashMap<TxnId, SmallVec<Place, 1>>,
     /// The targets of all `waits`. They have no cycle.
     edges: Edges,
     /// The last waits that have failed in a deadlock, the newest first.
@@ -94,7 +94,7 @@ pub fn victims(waits: &Waits) -> BTreeSet<TxnId> {
 }
 
 /// The transactions that a transaction waits for.
-pub(crate) type Targets = SmallVec<[TxnId; 4]>;
+pub(crate) type Targets = SmallVec<TxnId, 4>;
 
 /// One wait of one transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,7 +124,7 @@ impl WaitGraph {
     /// All waits on this node.
     pub fn all(&self) -> Waits {
         let inner = self.inner.lock();
-        let wait = |(txn, places): (&TxnId, &SmallVec<[Place; 1]>)| {
+        let wait = |(txn, places): (&TxnId, &SmallVec<Place, 1>)| {
             let targets = inner.edges.targets(*txn);
             (!targets.is_empty()).then(|| (*txn, places[0].age, targets.to_vec()))
         };
@@ -275,7 +275,7 @@ mod tests {
         let (id, age) = (TxnId(waiter), Timestamp::ZERO);
         let txn = TxnRef { id, age, coordinator: base::NodeId(1), process: base::ProcessId(1) };
         let (wait, mailbox) = graph.begin(&txn, &Key::MIN, LockStrength::Update, false);
-        if graph.set(wait, id, Targets::from_slice(&[TxnId(target)]), is_only_queued) {
+        if graph.set(wait, id, Targets::from([TxnId(target)]), is_only_queued) {
             return Some((wait, mailbox));
         }
         graph.remove(wait, id);

@@ -270,7 +270,7 @@ impl Lease {
             }
             let members = state.acked.keys().filter(|_| Bugs::default().has(Bug::LearnersRenewLease));
             let others = config.iter().filter(|id| **id != self.node).chain(members);
-            let mut stamps: SmallVec<[Stamp; 4]> =
+            let mut stamps: SmallVec<Stamp, 4> =
                 others.filter_map(|id| state.acked.get(id).copied()).collect();
             stamps.sort_unstable_by(|a, b| b.cmp(a));
             stamps.get(needed - 1).map_or(Basis::None, |stamp| Basis::Since(*stamp))

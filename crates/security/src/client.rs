@@ -117,6 +117,10 @@ pub(crate) fn with_verifier(
     Ok(config)
 }
 
+#[expect(
+    deprecated,
+    reason = "it lacks only post-quantum key exchange; see docs/contributing/dependencies.md"
+)]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

@@ -22,7 +22,7 @@ use crate::expr::{EvalContext, Expr};
 use crate::function::{Comparison, Function};
 
 /// Arguments of a call, on the stack where they are few.
-type Args = SmallVec<[Datum; 4]>;
+type Args = SmallVec<Datum, 4>;
 
 /// The OIDs of `numeric_add`, `numeric_sub` and `numeric_mul`.
 const NUMERIC_ADD: u32 = 1724;
@@ -453,7 +453,7 @@ fn call(function: &'static Function, args: &[Expr], row: &[Datum], ctx: &EvalCon
             if function.typed.is_none() {
                 return (function.eval)(&values, ctx)?.bounded();
             }
-            let types: SmallVec<[Type; 8]> = args.iter().map(Expr::ty).collect();
+            let types: SmallVec<Type, 8> = args.iter().map(Expr::ty).collect();
             function.call(&values, &types, ctx)
         }
     }

@@ -7,8 +7,7 @@
 use std::ffi::c_void;
 
 use librocksdb_sys::rocksdb_lru_cache_options_t;
-// Links the functions below.
-use mimalloc as _;
+use mimalloc::sys::{mi_free, mi_malloc, mi_usable_size};
 use rocksdb::LruCacheOptions;
 
 /// `HeapFunctions` in `block_memory.cc`.
@@ -20,9 +19,6 @@ struct HeapFunctions {
 }
 
 unsafe extern "C" {
-    fn mi_malloc(bytes: usize) -> *mut c_void;
-    fn mi_free(block: *mut c_void);
-    fn mi_usable_size(block: *const c_void) -> usize;
     fn holdfast_set_block_memory(options: *mut rocksdb_lru_cache_options_t, heap: *const HeapFunctions);
 }
 

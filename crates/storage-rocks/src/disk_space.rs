@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
+use base::volume::Volume;
 use storage::Error;
 
 /// Returns the free bytes on the device of a path; `None` = unknown.
@@ -12,7 +13,12 @@ pub type FreeBytes = Arc<dyn Fn(&Path) -> Option<u64> + Send + Sync>;
 
 /// Asks the operating system for the free space.
 pub fn free_bytes() -> FreeBytes {
-    Arc::new(|path| fs2::available_space(path).ok())
+    Arc::new(|path| Volume::of(path).ok().map(|volume| volume.available_bytes))
+}
+
+/// The size of the device of a path; 0 = unknown.
+pub(crate) fn total_bytes(path: &Path) -> u64 {
+    Volume::of(path).map_or(0, |volume| volume.total_bytes)
 }
 
 /// The free space is checked again after this many bytes.
@@ -72,7 +78,7 @@ impl DiskSpace {
 
     /// The size of the file system and its free space now, in bytes. Zero if unknown.
     pub fn total_and_free(&self) -> (u64, u64) {
-        (fs2::total_space(&self.path).unwrap_or(0), (self.free)(&self.path).unwrap_or(0))
+        (total_bytes(&self.path), (self.free)(&self.path).unwrap_or(0))
     }
 
     /// Call this before a write of `bytes` bytes.

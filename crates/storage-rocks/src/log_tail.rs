@@ -81,7 +81,9 @@ impl Log {
         let mut decrypted = stored.clone();
         cipher.stream.apply(ENCRYPTION_HEADER_BYTES as u64, &mut decrypted);
         // A search for records in noise would compute a checksum at every few bytes.
-        for (sector, as_stored) in decrypted.chunks_mut(SECTOR_BYTES).zip(stored.chunks_exact(SECTOR_BYTES)) {
+        for (sector, as_stored) in
+            decrypted.chunks_mut(SECTOR_BYTES).zip(stored.as_chunks::<SECTOR_BYTES>().0)
+        {
             if is_zero(as_stored) {
                 sector.fill(0);
             }

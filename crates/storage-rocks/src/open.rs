@@ -5,7 +5,6 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use fs2::FileExt as _;
 use rocksdb::DB;
 use storage::{Engine, Engines, Space};
 
@@ -147,7 +146,7 @@ pub(crate) fn open_with(
         // RocksDB requires this column family. It stays empty.
         families.push(rocksdb::ColumnFamilyDescriptor::new("default", rocksdb::Options::default()));
         let db = DB::open_cf_descriptors(&settings, &at, families).map_err(|e| open_error(path, &e))?;
-        let reserve_bytes = options.reserve_bytes(fs2::total_space(&at).unwrap_or(0));
+        let reserve_bytes = options.reserve_bytes(crate::disk_space::total_bytes(&at));
         let disk_space = DiskSpace::new(&at, options.free_bytes.clone(), reserve_bytes);
         let sorted_format =
             crate::sorted_files::format(keyring.as_ref()).map_err(|e| open_error(path, &e))?;
@@ -285,10 +284,10 @@ fn no_format(path: &Path, what: &str) -> OpenError {
 fn lock(path: &Path) -> Result<Arc<fs::File>, OpenError> {
     let file = fs::OpenOptions::new().create(true).truncate(false).write(true).open(path.join(LOCK_FILE));
     let file = file.map_err(|e| io_error(path, &e))?;
-    match file.try_lock_exclusive() {
+    match file.try_lock() {
         Ok(()) => Ok(Arc::new(file)),
-        Err(e) if e.kind() == fs2::lock_contended_error().kind() => Err(OpenError::Locked(path.to_owned())),
-        Err(e) => Err(io_error(path, &e)),
+        Err(fs::TryLockError::WouldBlock) => Err(OpenError::Locked(path.to_owned())),
+        Err(fs::TryLockError::Error(e)) => Err(io_error(path, &e)),
     }
 }
 

@@ -133,7 +133,7 @@ impl IntentResolver {
         }
         let take_one = |left: usize| left.checked_sub(1);
         let is_hurried =
-            intent_resolver.hurried.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take_one).is_ok();
+            intent_resolver.hurried.try_update(Ordering::Relaxed, Ordering::Relaxed, take_one).is_ok();
         let large = if job.bytes > SMALL_BYTES.get() {
             Some(job)
         } else {

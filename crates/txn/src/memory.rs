@@ -51,7 +51,7 @@ pub(crate) struct Memory {
 #[derive(Default)]
 struct Generation {
     rows: HashMap<Key, Row>,
-    pages: HashMap<Span, SmallVec<[Page; 1]>>,
+    pages: HashMap<Span, SmallVec<Page, 1>>,
     /// The keys, and the starts of the spans, that a batch has refused.
     refused: HashSet<Key>,
     bytes: u64,

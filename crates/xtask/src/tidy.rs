@@ -27,6 +27,7 @@ use crate::{compile_time, golden};
 const LAYERS: &[(&str, u32)] = &[
     ("hybrid-clock", 0),
     ("byte-size", 0),
+    ("unicode", 0),
     ("golden", 0),
     ("workspace-hack", 0),
     ("base", 1),

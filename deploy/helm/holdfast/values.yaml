@@ -1,7 +1,7 @@
 # docs/operate/kubernetes.md explains these values. A namespace holds one cluster, and its objects are named holdfast.
 
 # The image that you built from deploy/Dockerfile, and the names of Secrets for its registry.
-image: localhost/holdfast:0.5.0
+image: localhost/holdfast:0.6.0
 imagePullSecrets: []
 
 # The number of nodes: 3 or more, or 0 to stop the cluster. Surplus nodes decommission themselves before they stop.

@@ -203,10 +203,10 @@ impl Forger<'_> {
             let entries = block.iter().flat_map(|key| [layer.end.wall as u8, 0, 1, 2, *key, VALUE[0]]);
             index.push((self.section(entries.collect(), &mut file), bounds(block)));
         }
-        let index = self.section(postcard::to_allocvec(&index).expect("it has plain types"), &mut file);
+        let index = self.section(postcard::to_vec(&index).expect("it has plain types"), &mut file);
         let name = self.files.len().to_string();
         let fields = (&name, file.len(), bounds(&keys), index, None::<u8>);
-        let encoded = postcard::to_allocvec(&fields).expect("it has plain types");
+        let encoded = postcard::to_vec(&fields).expect("it has plain types");
         let file = self.piece(file);
         self.files.push((format!("{}/{name}", layer.folder()), file));
         postcard::from_bytes(&encoded).expect("these are the fields of a file")
@@ -223,9 +223,8 @@ impl Forger<'_> {
         let name = String::from_utf8_lossy(&self.piece(manifest.name.manifest().into_bytes())).into_owned();
         let mut body = Vec::new();
         let (_, raw_bytes, _) =
-            self.section(postcard::to_allocvec(manifest).expect("it has plain types"), &mut body);
-        let header =
-            postcard::to_allocvec(&(1_u8, &name, None::<u8>, raw_bytes)).expect("it has plain types");
+            self.section(postcard::to_vec(manifest).expect("it has plain types"), &mut body);
+        let header = postcard::to_vec(&(1_u8, &name, None::<u8>, raw_bytes)).expect("it has plain types");
         let mut file = self.piece([b"HFBACKUP".to_vec(), header, body].concat());
         file.extend(sha256(&file));
         self.files.push((name, file));

@@ -105,7 +105,7 @@ pub fn of_list(list: &Array) -> Result<Datum> {
     if list.items.len() % 2 == 1 {
         return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, "array must have even number of elements"));
     }
-    list.items.chunks_exact(2).map(|two| pair(&two[0], &two[1])).collect::<Result<_>>().map(value)
+    list.items.as_chunks().0.iter().map(|[key, text]| pair(key, text)).collect::<Result<_>>().map(value)
 }
 
 /// With `is_loose`, values that look like numbers or booleans become these.

@@ -124,7 +124,7 @@ impl Lookup {
         let is_whole = scan.table.id == table.id
             && scan.limit.is_none()
             && scan.output.iter().copied().eq(0..table.columns.len());
-        Lookup::compile(Some(scan).filter(|_| is_whole)?, layouts)
+        Lookup::compile(is_whole.then_some(scan)?, layouts)
     }
 
     pub fn is_by_primary_key(&self) -> bool {

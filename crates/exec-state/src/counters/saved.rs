@@ -72,7 +72,7 @@ impl Node {
     /// Saves the counters in an endless loop. The owner of the node runs it as a task.
     pub fn save_counters_in_background(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            for round in 1_u64.. {
+            for round in 1..u64::MAX {
                 tokio::time::sleep(COLLECT_EVERY).await;
                 let is_urgent = self.collected_totals().is_urgent;
                 if (is_urgent || round.is_multiple_of(ROUNDS_PER_SAVE))

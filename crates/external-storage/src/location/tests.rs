@@ -43,10 +43,7 @@ fn a_secret_key_needs_no_escapes_and_is_never_shown() {
         format!("{location:?}"),
         "s3://b/p?AWS_ACCESS_KEY_ID=id&AWS_SECRET_ACCESS_KEY=redacted&AWS_SESSION_TOKEN=redacted&AWS_ENDPOINT=https://host"
     );
-    assert_eq!(
-        postcard::from_bytes::<Location>(&postcard::to_allocvec(&location).unwrap()).unwrap(),
-        location
-    );
+    assert_eq!(postcard::from_bytes::<Location>(&postcard::to_vec(&location).unwrap()).unwrap(), location);
     assert!(location.is_same_place(&parse("s3://b/p/?AUTH=implicit&AWS_ENDPOINT=https://host").unwrap()));
     assert!(!location.is_same_place(&parse(&format!("s3://b/p?{KEYS}")).unwrap()));
 }
@@ -83,7 +80,7 @@ fn stored_locations_keep_their_bytes() {
         (all, b"\x01\x01b\x01p\0\x01i\x01s\x01\x01t\x01\x09https://h\x01\x01r\x01\0\x01\x01C\x01\x01\x01k"),
     ];
     for (url, bytes) in stored {
-        assert_eq!(postcard::to_allocvec(&parse(url).unwrap()).unwrap(), bytes, "{url}");
+        assert_eq!(postcard::to_vec(&parse(url).unwrap()).unwrap(), bytes, "{url}");
     }
 }
 

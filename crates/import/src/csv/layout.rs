@@ -11,7 +11,7 @@ use crate::csv::spaces::{Gap, Spaces};
 /// As many rows are read to find the layout.
 const ROWS: usize = 200;
 /// The separators that are tried. If two fit equally well, the first one is taken: commas also occur in texts and numbers.
-const DELIMITERS: [u8; 4] = [b'\t', b';', b'|', b','];
+const DELIMITERS: [u8; 4] = *b"\t;|,";
 
 /// How the rows of a file are separated, and where they begin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -232,7 +232,7 @@ fn titles(rows: &[Head]) -> usize {
     let header = after_gap + rows[after_gap..].iter().position(|row| !is_title(row)).unwrap_or_default();
     // `Period;2026;` and `Currency:;EUR;` above the names of all columns.
     let is_number = |value: &String| {
-        [b'.', b','].iter().any(|decimal| number::parse(value, *decimal, &mut String::new()).is_some())
+        b".,".iter().any(|decimal| number::parse(value, *decimal, &mut String::new()).is_some())
     };
     let is_detail = |row: &Head| {
         row.filled() < usual && row.values.iter().any(|value| is_number(value) || value.ends_with(':'))

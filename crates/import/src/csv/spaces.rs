@@ -120,8 +120,7 @@ fn is_table(lines: &[Line]) -> bool {
 
 fn is_number(value: &str) -> bool {
     let mut out = String::new();
-    !value.ends_with(',')
-        && [b'.', b','].iter().any(|decimal| number::parse(value, *decimal, &mut out).is_some())
+    !value.ends_with(',') && b".,".iter().any(|decimal| number::parse(value, *decimal, &mut out).is_some())
 }
 
 /// Whether two spaces follow a sentence, not a value.

@@ -538,8 +538,8 @@ fn hex(digits: &[u8], out: &mut Vec<u8>) -> bool {
         out.push(value);
     }
     out.reserve(pairs.len() / 2);
-    for pair in pairs.chunks_exact(2) {
-        let (Some(high), Some(low)) = (value(pair[0]), value(pair[1])) else { return false };
+    for [high, low] in pairs.as_chunks().0 {
+        let (Some(high), Some(low)) = (value(*high), value(*low)) else { return false };
         out.push(high << 4 | low);
     }
     true

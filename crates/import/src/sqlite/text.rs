@@ -53,7 +53,7 @@ pub fn remove_unknown(text: &mut Vec<u8>, error: &str) -> Option<String> {
         }
         let mut depth = 0;
         let mut after =
-            Some(at + 1..parts.len()).filter(|_| (is(at, "CHECK") || is(at, "AS")) && is(at + 1, "("))?;
+            ((is(at, "CHECK") || is(at, "AS")) && is(at + 1, "(")).then_some(at + 1..parts.len())?;
         let last = after.find(|at| {
             depth += i32::from(is(*at, "(")) - i32::from(is(*at, ")"));
             depth == 0

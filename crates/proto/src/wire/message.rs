@@ -14,7 +14,7 @@ use super::WireError;
 /// Encodes a message.
 pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
     // Writing to a `Vec` cannot fail, and no type in a message has a length or number that postcard refuses.
-    postcard::to_allocvec(message).expect("messages can be written")
+    postcard::to_vec(message).expect("messages can be written")
 }
 
 /// The inverse of [`encode`].

@@ -18,7 +18,7 @@ const NUMBERED_MAX: usize = 8;
 
 /// The grants of one holder, the oldest first.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Grants(SmallVec<[Grant; 1]>);
+pub(super) struct Grants(SmallVec<Grant, 1>);
 
 impl Grants {
     pub fn iter(&self) -> impl Iterator<Item = &Grant> {

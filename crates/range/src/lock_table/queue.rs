@@ -216,7 +216,7 @@ impl Queue {
                     // Its targets would not name an earlier request of its own transaction.
                     && earlier.clone().next().is_none_or(|next| next.txn.id != other.txn.id)
                     {
-                        return targets.extend_from_slice(&other.targets);
+                        return targets.extend(&other.targets);
                     }
                 }
             }

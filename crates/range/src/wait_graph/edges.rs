@@ -65,7 +65,7 @@ impl Edges {
 
 /// The edges in one direction.
 #[derive(Default)]
-struct Neighbours(HashMap<TxnId, SmallVec<[TxnId; 1]>>);
+struct Neighbours(HashMap<TxnId, SmallVec<TxnId, 1>>);
 
 impl Neighbours {
     fn of(&self, txn: TxnId) -> &[TxnId] {

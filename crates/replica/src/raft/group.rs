@@ -286,8 +286,8 @@ impl Group {
     }
 
     /// The other members, each with the last index that it has acknowledged to this leader in `term`.
-    pub(crate) fn acknowledged(&self, term: u64) -> SmallVec<[(NodeId, Option<u64>); 4]> {
-        let members: SmallVec<[NodeId; 5]> =
+    pub(crate) fn acknowledged(&self, term: u64) -> SmallVec<(NodeId, Option<u64>), 4> {
+        let members: SmallVec<NodeId, 5> =
             self.instance.role(|role| role.membership_config.nodes().map(|(id, _)| NodeId(*id)).collect());
         let others = members.into_iter().filter(|node| *node != self.node);
         others.map(|node| (node, self.log_retention.acknowledged(node, term))).collect()

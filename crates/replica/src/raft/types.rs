@@ -79,7 +79,7 @@ impl fmt::Display for SharedProposal {
 
 /// Of each command of an entry, in order: whether it was applied (T6). Empty for other entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Verdicts(pub SmallVec<[bool; 16]>);
+pub struct Verdicts(pub SmallVec<bool, 16>);
 
 /// Receives the result of a write. If it is dropped unused, the outcome is unknown.
 pub struct Completion<T>(Box<dyn FnOnce(T) + Send>);

@@ -211,7 +211,7 @@ async fn the_receiver_of_a_snapshot_catches_up_under_load() {
     cluster.network.delay(Duration::from_millis(60));
     let joining = set_voters(&cluster, R1, &rest);
     let writing = async {
-        for n in 0.. {
+        for n in 0..u64::MAX {
             cluster.send(R1, commit(&[&format!("{big}/{n}")])).await;
         }
     };

@@ -126,7 +126,7 @@ pub async fn store(
         return write(env, log, NodeState::Identity, &identity, true).await;
     }
     let versions = StoredVersions { minimum: versions.minimum.0, active: versions.active.0 };
-    let value = postcard::to_allocvec(&(FORMAT_WITH_VERSIONS, versions, identity));
+    let value = postcard::to_vec(&(FORMAT_WITH_VERSIONS, versions, identity));
     let mut batch = WriteBatch::new();
     batch.put(
         Space::Log,
@@ -307,7 +307,7 @@ fn corrupt(state: NodeState, why: &str) -> Error {
 
 /// Adds a record of the node to a batch, in the present [`FORMAT`].
 pub(super) fn put<T: Serialize>(batch: &mut WriteBatch, state: NodeState, value: &T) -> Result<(), Error> {
-    let value = postcard::to_extend(value, vec![FORMAT]).map_err(|e| Error::Corrupt(e.to_string()))?;
+    let value = postcard::to_vec(&(FORMAT, value)).map_err(|e| Error::Corrupt(e.to_string()))?;
     batch.put(Space::Log, &node_state_key(state), &value);
     Ok(())
 }

@@ -69,7 +69,7 @@ pub async fn run(store: Store, network: Network, overview: Overview, stop: Cance
         let mut unfit = BTreeMap::new();
         // The nodes as they were when no range had to change.
         let mut settled = None;
-        for number in 0_u64.. {
+        for number in 0..u64::MAX {
             tokio::time::sleep(LOOK_EVERY).await;
             let nodes = Some(look(&network, &overview, &unfit));
             let also_idle = number.is_multiple_of((IDLE_EVERY * store.idle_factor()).into());

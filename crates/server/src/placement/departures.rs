@@ -45,7 +45,7 @@ pub enum DepartureError {
 fn encode(departures: &Departures) -> Result<Vec<u8>, txn::Error> {
     let stored: Vec<(u64, bool)> =
         departures.iter().map(|(node, departure)| (node.0, *departure == Departure::Left)).collect();
-    postcard::to_extend(&stored, vec![FORMAT]).map_err(|error| corrupt(&error))
+    postcard::to_vec(&(FORMAT, stored)).map_err(|error| corrupt(&error))
 }
 
 fn decode(bytes: &[u8]) -> Result<Departures, txn::Error> {

@@ -33,7 +33,13 @@ impl ForcedRegrouping {
         let mut all: Vec<RangeId> = view.ranges.keys().copied().collect();
         all.retain(|id| view.ranges[id].span.end > exec::first_row_key());
         all.sort_by_cached_key(|id| Rng::new(salt ^ id.0).next_u64());
-        Ties(all.chunks_exact(2).map(|pair| ((pair[0].min(pair[1]), pair[0].max(pair[1])), RATE)).collect())
+        Ties(
+            all.as_chunks::<2>()
+                .0
+                .iter()
+                .map(|pair| ((pair[0].min(pair[1]), pair[0].max(pair[1])), RATE))
+                .collect(),
+        )
     }
 
     /// Some guests of some groups, or the parts of their ranges between some of these `keys`.
@@ -46,8 +52,11 @@ impl ForcedRegrouping {
                     let mut edges: Vec<&Key> = keys.iter().filter(|key| **key > group.span.start).collect();
                     edges.retain(|_| rng.below(keys.len() as u64) < 6);
                     edges.sort();
-                    let between =
-                        edges.chunks_exact(2).map(|pair| Span::new(pair[0].clone(), pair[1].clone()));
+                    let between = edges
+                        .as_chunks::<2>()
+                        .0
+                        .iter()
+                        .map(|pair| Span::new(pair[0].clone(), pair[1].clone()));
                     group.key_set().shared_with(&between.collect())
                 }
                 _ => return None,

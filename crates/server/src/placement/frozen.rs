@@ -18,7 +18,7 @@ const IDLE_EVERY: u32 = 20;
 /// Runs until `stop`.
 pub async fn run(store: Store, coordinator: Arc<Coordinator>, overview: Overview, stop: CancellationToken) {
     let looking = async {
-        for pass in 0_u64.. {
+        for pass in 0..u64::MAX {
             tokio::time::sleep(LOOK_EVERY).await;
             let among = if pass.is_multiple_of((IDLE_EVERY * store.idle_factor()).into()) {
                 RangeSelection::All

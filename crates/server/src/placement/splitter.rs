@@ -53,7 +53,7 @@ pub async fn run(
             unsuitable: HashMap::default(),
             checked: None,
         };
-        for pass in 1_u32.. {
+        for pass in (1..=u32::MAX).cycle() {
             tokio::time::sleep(LOOK_EVERY).await;
             if let Err(error) = splitter.pass(pass).await {
                 tracing::info!(%error, "cannot split a range now");

@@ -48,7 +48,7 @@ impl Repair {
             let result = tokio::select! {
                 biased;
                 result = comparing => result,
-                never = protect(sql, &owner, read_ts, &mut is_protected) => match never {},
+                never = protect(sql, &owner, read_ts, &mut is_protected) => never,
             };
             if is_protected {
                 store_protection(sql, &owner, None).await;
@@ -111,12 +111,7 @@ impl Repair {
 }
 
 /// Keeps a timestamp readable. A short check writes nothing, because young versions are never collected (J5).
-async fn protect(
-    sql: &Node,
-    owner: &str,
-    from: Timestamp,
-    is_protected: &mut bool,
-) -> std::convert::Infallible {
+async fn protect(sql: &Node, owner: &str, from: Timestamp, is_protected: &mut bool) -> ! {
     loop {
         sleep(PROTECT_EVERY.get()).await;
         if sql.version.is_active(Version::RELEASE_0_3) {

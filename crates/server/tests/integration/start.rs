@@ -52,7 +52,7 @@ async fn a_start_ends_an_interrupted_merge_of_the_range_with_the_catalog() {
         if is_ready && is_frozen {
             let copies = (test.data.fork_crashed(), test.log.fork_crashed());
             // The running node may have ended the merge before they were copied.
-            disks.replace(Some(copies).filter(|_| store.frozen().contains(&merge)));
+            disks.replace(store.frozen().contains(&merge).then_some(copies));
         }
         is_ready && !is_frozen
     };

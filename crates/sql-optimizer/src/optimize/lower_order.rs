@@ -263,7 +263,7 @@ fn fetched(limit: Option<&Expr>, offset: Option<&Expr>) -> Option<Expr> {
         (limit, None) => (!volatile(limit)).then(|| limit.clone()),
         (Expr::Const(l, ty), Some(Expr::Const(o, _))) => {
             let sum = l.as_i64()?.checked_add(o.as_i64()?)?;
-            Some(Expr::Const(Datum::Int8(sum), *ty)).filter(|_| *ty == Type::Int8)
+            (*ty == Type::Int8).then_some(Expr::Const(Datum::Int8(sum), *ty))
         }
         _ => None,
     }

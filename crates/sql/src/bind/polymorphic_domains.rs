@@ -19,8 +19,7 @@ impl Binder<'_> {
             let RoutineType::Polymorphic(which) = declared else { return None };
             let ty = self.column_type(arg);
             let decides = which.is_compatible() == result.is_compatible() && ty.ty != Type::Unknown;
-            decides
-                .then(|| if which.is_array() { ty.element() } else { Some(ty).filter(|_| !which.is_range()) })
+            decides.then(|| if which.is_array() { ty.element() } else { (!which.is_range()).then_some(ty) })
         });
         let element = elements.next()?.filter(|ty| ty.domain().is_some())?;
         // The check of a domain is not immutable. So an index has the plain call, and a query must match it.

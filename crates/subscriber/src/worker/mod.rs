@@ -7,7 +7,6 @@ mod copy;
 mod failure;
 mod follow;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -104,7 +103,7 @@ impl<'a> Worker<'a> {
         }))
     }
 
-    async fn work(&mut self) -> Result<Infallible, Failure> {
+    async fn work(&mut self) -> Result<!, Failure> {
         loop {
             let began = Instant::now();
             self.copy_new_tables().await?;

@@ -26,7 +26,7 @@ use crate::error::Error;
 const SUFFIX: &str = ".spill";
 
 /// The versions of a key, newest first. There is nearly always one.
-pub(crate) type Versions = SmallVec<[Version; 1]>;
+pub(crate) type Versions = SmallVec<Version, 1>;
 
 /// The directory for temporary files of one process.
 #[derive(Debug)]

@@ -123,7 +123,7 @@ impl Merge {
                     .extend(self.inputs[older].next()?.map_or_else(Versions::new, |(_, versions)| versions));
                 self.enqueue(older, &mut order);
             }
-            let versions: SmallVec<[&Version; 1]> = versions.iter().collect();
+            let versions: SmallVec<&Version, 1> = versions.iter().collect();
             bytes = bytes.saturating_sub(self.output.push(&key, &versions)?);
         }
         Ok(false)

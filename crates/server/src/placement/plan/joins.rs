@@ -52,7 +52,7 @@ impl Draft<'_> {
             }
             for together in places.values().filter(|together| together.len() > 1) {
                 let free: Vec<RangeId> = together.iter().copied().filter(|id| self.free.remove(id)).collect();
-                for pair in free.chunks_exact(2).take(JOINS_MAX.saturating_sub(self.merges)) {
+                for pair in free.as_chunks::<2>().0.iter().take(JOINS_MAX.saturating_sub(self.merges)) {
                     let generation = self.ranges[&pair[1]].generation;
                     self.add(pair[0], Change::Join { right: pair[1], generation }, Reason::Join);
                 }

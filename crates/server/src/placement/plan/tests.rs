@@ -371,7 +371,8 @@ fn generated_clusters_settle() {
                     (range.bytes, range.quiet, range.mergeable) = (range.bytes / 10, true, below(5) > 0);
                 } else if below(2) == 0 {
                     range.load.requests = below(5_000) as f64;
-                    range.load.gateway = Some(NodeId(1 + below(nodes))).filter(|_| below(3) == 0);
+                    let gateway = NodeId(1 + below(nodes));
+                    range.load.gateway = (below(3) == 0).then_some(gateway);
                 }
                 range
             })
@@ -384,7 +385,8 @@ fn generated_clusters_settle() {
             let groups = 1 + below(8);
             view.range_load = (500 + below(5_000)) as f64;
             for range in view.ranges.values_mut() {
-                range.group = Some(RangeId(below(groups))).filter(|_| below(3) > 0);
+                let group = RangeId(below(groups));
+                range.group = (below(3) > 0).then_some(group);
             }
         }
         println!("seed {seed}, groups: {has_groups}");
