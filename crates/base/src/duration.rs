@@ -84,7 +84,7 @@ impl Syntax {
         let mut nanos = 0_u128;
         loop {
             let (number, after) = split_while(rest, |c| c.is_ascii_digit() || c == '.');
-            let (unit, after) = split_while(self.trim(after), char::is_alphabetic);
+            let (unit, after) = split_while(self.trim(after), unicode::is_alphabetic);
             nanos = nanos.saturating_add(self.nanos_of(number, unit)?);
             rest = self.trim(after);
             if rest.is_empty() {

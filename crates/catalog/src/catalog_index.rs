@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use base::unicode;
 use imbl::OrdSet;
 
 use crate::descriptor::*;
@@ -232,7 +233,7 @@ fn add_text(text: &str, out: &mut BTreeSet<Entry>) {
 
 /// A text in lower case. The lower case of a sigma depends on what follows it, so both forms become one.
 fn folded(text: &str) -> String {
-    text.to_lowercase().replace('ς', "σ")
+    unicode::to_lowercase(text).replace('ς', "σ")
 }
 
 /// The words of a text, without the underscores with which the name of an array type begins.

@@ -1,5 +1,7 @@
 //! Names as text: lists of identifiers, and names of relations as in `regclass`.
 
+use base::unicode;
+
 use crate::{CatalogView, DescriptorId, Relation, SessionCatalog, system};
 
 /// Splits a list of names like search_path. Unquoted names are converted to lower case.
@@ -24,7 +26,7 @@ pub fn split_identifiers(list: &str) -> Vec<String> {
             }
         } else {
             while let Some(c) = chars.next_if(|c| *c != ',') {
-                name.extend(c.to_lowercase());
+                name.extend(unicode::lowercase_chars(c));
             }
             name.truncate(name.trim_end().len());
         }
@@ -69,7 +71,7 @@ pub fn name_parts(name: &str) -> Vec<String> {
                 }
             }
             '.' => parts.push(std::mem::take(&mut part)),
-            c => part.extend(c.to_lowercase()),
+            c => part.extend(unicode::lowercase_chars(c)),
         }
     }
     parts.push(part);

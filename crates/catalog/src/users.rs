@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use base::unicode;
+
 use crate::access::{Access, Acl, DefaultPrivileges, ObjectKind};
 use crate::catalog_index::Entry;
 use crate::descriptor::*;
@@ -77,7 +79,7 @@ impl Snapshot {
     /// Whether a stored text that is bound with this search path may name an object.
     pub fn may_name(&self, text: &str, path: &[String], id: DescriptorId) -> bool {
         let Some(object) = self.object(id) else { return false };
-        let text = text.to_lowercase();
+        let text = unicode::to_lowercase(text);
         if text.contains("u&\"") || text.contains("u&'") || has_word(&text, &id.0.to_string()) {
             return true;
         }
@@ -239,7 +241,7 @@ pub(crate) fn expressions(table: &TableDescriptor) -> impl Iterator<Item = &Stri
 
 /// Whether a text in lower case has a name as a word, or the name of its array type, which begins with `_`.
 fn has_word(text: &str, name: &str) -> bool {
-    let name = name.to_lowercase();
+    let name = unicode::to_lowercase(name);
     // Quotes in a name are doubled in the text, so only its start is sure.
     let start = name.split(['"', '\'']).next().unwrap_or_default();
     let is_whole = start.len() == name.len() && name.len() <= UNCUT_NAME_MAX;
@@ -251,7 +253,7 @@ fn has_word(text: &str, name: &str) -> bool {
 
 /// Whether a character belongs to a word.
 pub(crate) fn is_letter(c: char) -> bool {
-    c.is_alphanumeric() || c == '_'
+    unicode::is_alphanumeric(c) || c == '_'
 }
 
 #[cfg(test)]

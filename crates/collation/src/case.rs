@@ -69,7 +69,7 @@ impl CaseRules {
             (Mapping::Full(id), Case::Upper) => mapper.uppercase_to_string(text, id).into_owned(),
             (Mapping::Full(id), Case::Title) => text
                 .split_inclusive(|c: char| {
-                    !c.is_alphanumeric() && !matches!(c, '\'' | '’' | '_' | '\u{300}'..='\u{36f}')
+                    !unicode::is_alphanumeric(c) && !matches!(c, '\'' | '’' | '_' | '\u{300}'..='\u{36f}')
                 })
                 .map(|word| {
                     mapper.titlecase_segment_with_only_case_data_to_string(word, id, Default::default())

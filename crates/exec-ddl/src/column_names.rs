@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use base::unicode;
 use catalog::{ColumnId, DescriptorId, TableDescriptor};
 use datum::{Error, Result};
 use sql::ViewText;
@@ -157,5 +158,6 @@ impl Ddl<'_> {
 /// Whether a stored text may contain the name of a table.
 fn mentions(text: &str, table: &TableDescriptor) -> bool {
     // Quotes in the name are doubled in the text.
-    text.to_lowercase().contains(&table.name.split('"').next().unwrap_or_default().to_lowercase())
+    unicode::to_lowercase(text)
+        .contains(&unicode::to_lowercase(table.name.split('"').next().unwrap_or_default()))
 }

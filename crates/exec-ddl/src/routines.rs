@@ -140,7 +140,7 @@ fn check_replacement(old: &RoutineDescriptor, new: &RoutineDescriptor) -> Result
             .detail(format!("\"{}\" is a {noun}.", old.name)));
     }
     let refuse = |error: Error| {
-        Err(error.hint(format!("Use DROP {} {} first.", noun.to_uppercase(), old.signature())))
+        Err(error.hint(format!("Use DROP {} {} first.", noun.to_ascii_uppercase(), old.signature())))
     };
     let changed = invalid("cannot change return type of existing function");
     if old.returns.oid() != new.returns.oid() || old.set != new.set {

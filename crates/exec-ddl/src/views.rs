@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::unicode;
 use catalog::names::quote;
 use catalog::*;
 use datum::{Error, Result};
@@ -54,9 +55,9 @@ impl Ddl<'_> {
     ) -> Vec<DescriptorId> {
         let _search = self.catalog().search(id);
         // Quotes in the name are doubled in the text.
-        let start = name.split(['"', '\'']).next().unwrap_or_default().to_lowercase();
+        let start = unicode::to_lowercase(name.split(['"', '\'']).next().unwrap_or_default());
         let names = |view: &&Arc<TableDescriptor>| {
-            view.query().is_some_and(|(query, _)| query.to_lowercase().contains(&start))
+            view.query().is_some_and(|(query, _)| unicode::to_lowercase(query).contains(&start))
                 && self.with_view_text(view, &test) == Some(true)
         };
         self.users_of(id).tables().filter(names).map(|view| view.id).collect()

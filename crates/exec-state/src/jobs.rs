@@ -125,7 +125,7 @@ impl ListedJob {
             node: stored.node,
             started: Some(to_postgres(stored.created.wall)),
             ended: stored.ended.map(|ended| to_postgres(ended.wall)),
-            ..Job::new(&stored.kind.to_lowercase(), stored.description.clone())
+            ..Job::new(&stored.kind.to_ascii_lowercase(), stored.description.clone())
         };
         ListedJob { job, stored: Some(stored) }
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use base::NodeId;
 use base::metrics::{Counter, Histogram, Registry};
 use base::trace::{Part, Recorded};
+use base::unicode;
 use sql::StatementKind;
 use tokio::sync::mpsc;
 
@@ -177,7 +178,7 @@ pub fn has_arguments(text: &str, kind: Option<StatementKind>) -> bool {
     matches!(
         kind,
         None | Some(StatementKind::Execute | StatementKind::Explain | StatementKind::Ddl("SELECT"))
-    ) && text.split(|c: char| !c.is_alphanumeric() && c != '_').any(is_execute)
+    ) && text.split(|c: char| !unicode::is_alphanumeric(c) && c != '_').any(is_execute)
 }
 
 /// The text of a statement for the log, a trace or the history.

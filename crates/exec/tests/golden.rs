@@ -53,7 +53,7 @@ async fn transcript(sql: &str, ranges: Ranges) -> String {
         statement.push_str(line);
         statement.push('\n');
         if line.trim_end().ends_with(';') {
-            if statement.to_lowercase().contains("from stdin") {
+            if statement.to_ascii_lowercase().contains("from stdin") {
                 let data: String = lines
                     .by_ref()
                     .take_while(|line| *line != "\\.")

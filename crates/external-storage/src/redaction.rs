@@ -1,5 +1,7 @@
 //! Hides the secrets in a URL. Mistyped URLs reach logs too, so only what is known to be harmless is shown.
 
+use base::unicode;
+
 use crate::location::{cloud, s3};
 
 pub(crate) const HIDDEN: &str = "redacted";
@@ -36,7 +38,7 @@ pub fn redact(url: &str) -> String {
 
 /// Whether this looks like a parameter, and not like the rest of a secret that has an `&`.
 pub(crate) fn is_parameter(name: &str, value: &str) -> bool {
-    let is_mixed = name.contains(char::is_uppercase) && name.contains(char::is_lowercase);
+    let is_mixed = name.contains(unicode::is_uppercase) && name.contains(unicode::is_lowercase);
     (1..=40).contains(&name.len())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '-')
         && (name.contains('_') || !is_mixed && !value.trim_matches('=').is_empty())

@@ -25,6 +25,7 @@ mod style;
 mod target;
 
 use anyhow::{Result, bail};
+use base::unicode;
 use clap::{Args, ValueEnum};
 use tokio_postgres::Client;
 
@@ -98,7 +99,7 @@ fn delimiter(text: &str) -> Result<u8, String> {
 fn booleans(text: &str) -> Result<(String, String), String> {
     match text.split_once(',') {
         Some((yes, no)) if !yes.is_empty() && !no.is_empty() && yes != no && !no.contains(',') => {
-            Ok((yes.trim().to_lowercase(), no.trim().to_lowercase()))
+            Ok((unicode::to_lowercase(yes.trim()), unicode::to_lowercase(no.trim())))
         }
         _ => Err("write the words for true and false with a comma between them, as in ja,nein".to_owned()),
     }

@@ -1,6 +1,7 @@
 //! Recognizes the format of a file from its first bytes.
 
 use anyhow::{Result, bail};
+use base::unicode;
 
 use crate::options::Format;
 
@@ -92,7 +93,7 @@ pub fn format(head: &[u8], name: &str) -> Result<Format> {
             "this is a pg_dump archive. Convert it with `pg_restore -f dump.sql ARCHIVE`, or load it with pg_restore"
         );
     }
-    let text = text(head).to_uppercase();
+    let text = unicode::to_uppercase(&text(head));
     if text.starts_with("<?XML") {
         bail!("this is an XML file. If it is a dump of MySQL, dump again without --xml");
     }

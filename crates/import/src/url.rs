@@ -38,7 +38,7 @@ impl Url {
             _ => {}
         }
         for (name, value) in NAMES.iter().zip(&mut tls) {
-            *value = value.take().or_else(|| std::env::var(format!("PG{}", name.to_uppercase())).ok());
+            *value = value.take().or_else(|| std::env::var(format!("PG{}", name.to_ascii_uppercase())).ok());
         }
         if let (None, Ok(password)) = (config.get_password(), std::env::var("PGPASSWORD")) {
             config.password(password);

@@ -136,7 +136,7 @@ impl NewSchedule {
     pub(crate) fn record(&self, id: ScheduleId, now: Timestamp) -> Schedule {
         Schedule {
             id,
-            name: self.name.clone().unwrap_or_else(|| format!("{}_{}", self.kind.to_lowercase(), id.0)),
+            name: self.name.clone().unwrap_or_else(|| format!("{}_{}", self.kind.to_ascii_lowercase(), id.0)),
             kind: self.kind.to_owned(),
             user: self.user.clone(),
             created: now,

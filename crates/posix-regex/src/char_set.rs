@@ -43,11 +43,13 @@ impl CharSet {
             ranges.iter().any(|(first, last)| (*first..=*last).contains(&c.into()))
         };
         let in_other_case = |other: char| {
-            (lower(other) == c || upper(other) == c || other == c) && within(&self.caseless_ranges, other)
+            (lower(other) == c || unicode::upper_char(other) == c || other == c)
+                && within(&self.caseless_ranges, other)
         };
         let is_member = within(&self.ranges, c)
             || self.classes.iter().any(|(class, is_wanted)| class.contains(c) == *is_wanted)
-            || !self.caseless_ranges.is_empty() && [c, lower(c), upper(c)].into_iter().any(in_other_case);
+            || !self.caseless_ranges.is_empty()
+                && [c, lower(c), unicode::upper_char(c)].into_iter().any(in_other_case);
         is_member != self.is_negated
     }
 
@@ -59,7 +61,7 @@ impl CharSet {
     pub fn add_char(&mut self, code: u32, ignores_case: bool) {
         self.ranges.push((code, code));
         if let Some(c) = char::from_u32(code).filter(|_| ignores_case) {
-            let others = [lower(c), upper(c)].into_iter().filter(|other| *other != c);
+            let others = [lower(c), unicode::upper_char(c)].into_iter().filter(|other| *other != c);
             self.ranges.extend(others.map(|other| (other.into(), other.into())));
         }
     }
@@ -120,27 +122,22 @@ impl Class {
         match self {
             Class::Alnum => c.is_ascii_digit() || Class::Alpha.contains(c),
             Class::Alpha => {
-                c.is_alphabetic()
-                    || c.is_numeric() && ZEROS.iter().any(|zero| (*zero..zero + 10).contains(&c.into()))
+                unicode::is_alphabetic(c)
+                    || unicode::is_numeric(c)
+                        && ZEROS.iter().any(|zero| (*zero..zero + 10).contains(&c.into()))
             }
             Class::Graph => Class::Print.contains(c) && !Class::Space.contains(c),
-            Class::Lower => c.is_lowercase() || upper(c) != c,
+            Class::Lower => unicode::is_lowercase(c) || unicode::upper_char(c) != c,
             Class::Print => !c.is_control() && !matches!(c, '\u{2028}' | '\u{2029}'),
             Class::Punct => Class::Graph.contains(c) && !Class::Alnum.contains(c),
             // Spaces that forbid a line break do not count.
             Class::Space => c.is_whitespace() && !matches!(c, '\u{85}' | '\u{a0}' | '\u{2007}' | '\u{202f}'),
-            Class::Upper => c.is_uppercase() || lower(c) != c,
+            Class::Upper => unicode::is_uppercase(c) || lower(c) != c,
             Class::Word => c == '_' || Class::Alnum.contains(c),
         }
     }
 }
 
 pub(crate) fn lower(c: char) -> char {
-    c.to_lowercase().next().unwrap_or(c)
-}
-
-/// A letter whose capital has several characters stays, as `ß` does.
-fn upper(c: char) -> char {
-    let mut capital = c.to_uppercase();
-    if capital.len() == 1 { capital.next().unwrap_or(c) } else { c }
+    unicode::lowercase_chars(c).next().unwrap_or(c)
 }

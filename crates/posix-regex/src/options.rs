@@ -70,7 +70,7 @@ impl Options {
             pattern = &rest[1..];
         }
         match pattern.strip_prefix("(?") {
-            Some(rest) if self.flavor == Flavor::Advanced && rest.starts_with(char::is_alphabetic) => {
+            Some(rest) if self.flavor == Flavor::Advanced && rest.starts_with(unicode::is_alphabetic) => {
                 let (letters, rest) = rest.split_once(')').ok_or(Error::EmbeddedOption)?;
                 if letters.chars().all(|letter| self.set(letter)) {
                     Ok(rest)

@@ -127,7 +127,7 @@ fn show_inner(expr: &Expr, names: &dyn Fn(u32) -> String, out: &mut String) {
             _ => {
                 out.push_str(&match (function.oid, args.is_empty()) {
                     // SQL's words without parentheses.
-                    (0, true) => function.name.to_uppercase(),
+                    (0, true) => function.name.to_ascii_uppercase(),
                     _ => quote_identifier(function.name),
                 });
                 if function.oid != 0 || !args.is_empty() {

@@ -208,7 +208,7 @@ pub(super) fn normalize(source: &str, tokens: &[Token], params: u32, bytes_max: 
             Part::Constant(pos, end) | Part::List(pos, end) => (pos, end),
         };
         // Without a space, `LIMIT'1'` would become one word.
-        let joins = matches!(part, Part::Constant(..)) && out.ends_with(char::is_alphanumeric);
+        let joins = matches!(part, Part::Constant(..)) && out.ends_with(unicode::is_alphanumeric);
         if (pos > last && !out.is_empty()) || joins {
             out.push(' ');
         }

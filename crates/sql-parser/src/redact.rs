@@ -29,7 +29,7 @@ pub(super) fn by_words(text: &str) -> String {
 }
 
 fn has_sensitive_word(text: &str) -> bool {
-    let lower = text.to_lowercase();
+    let lower = unicode::to_lowercase(text);
     SENSITIVE.iter().any(|word| lower.contains(word))
 }
 

@@ -65,7 +65,7 @@ impl Parser<'_> {
             name.push('.');
             name.push_str(&self.col_id()?);
         }
-        Ok(name.to_lowercase())
+        Ok(unicode::to_lowercase(&name))
     }
 
     /// After SET [LOCAL]: `name = value, …`, TIME ZONE, NAMES, SCHEMA, ROLE … `None` = DEFAULT.

@@ -324,7 +324,7 @@ pub fn zones(now: i64) -> Vec<[Datum; 4]> {
 /// The abbreviations of time zones: name, offset from UTC, daylight saving time (always false, because it is unknown).
 pub fn zone_abbreviations() -> Vec<[Datum; 3]> {
     let known = datum::TimeZone::abbreviations().iter();
-    known.map(|(name, east)| [text(name.to_uppercase()), seconds(*east), Datum::Bool(false)]).collect()
+    known.map(|(name, east)| [text(name.to_ascii_uppercase()), seconds(*east), Datum::Bool(false)]).collect()
 }
 
 fn seconds(east: i32) -> Datum {

@@ -1,5 +1,6 @@
 //! pg_extension and the lists of available extensions; the schemas and names of the members of extensions.
 
+use base::unicode;
 use catalog::system_tables::pg_catalog::*;
 use catalog::{CatalogView, DescriptorId, SessionCatalog, system};
 use datum::extensions::{self, EXTENSIONS, Extension, PLPGSQL};
@@ -101,12 +102,12 @@ pub(super) fn type_oid(catalog: &SessionCatalog, name: &str) -> Option<u32> {
         Some(schema) => catalog.schema(&part(schema)?)?.id == own,
         None => catalog.path.iter().any(|schema| schema.id == own),
     };
-    Some(if is_array { ty.array_of()? } else { ty }.oid()).filter(|_| is_found)
+    is_found.then_some(if is_array { ty.array_of()? } else { ty }.oid())
 }
 
 /// The built-in functions of a name that may have a schema, as far as the session finds them.
 pub(super) fn functions_found(catalog: &SessionCatalog, name: &str) -> Vec<&'static super::procs::Proc> {
-    let part = |text: &str| text.trim().trim_matches('"').to_lowercase();
+    let part = |text: &str| unicode::to_lowercase(text.trim().trim_matches('"'));
     let (schema, name) =
         name.rsplit_once('.').map_or((None, part(name)), |(schema, name)| (Some(part(schema)), part(name)));
     let is_searched = |own: DescriptorId| match &schema {

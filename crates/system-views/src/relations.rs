@@ -1,5 +1,6 @@
 //! pg_class and related tables: pg_attribute, pg_attrdef, pg_index, pg_constraint, pg_sequence, pg_description …
 
+use base::unicode;
 use catalog::system_tables::pg_catalog::*;
 use catalog::{
     Generated, IndexKeyKind, ReferentialAction, RelationKind, ReplicaIdentity, TableDescriptor, constraint_of,
@@ -540,7 +541,7 @@ pub fn mentioned_columns(table: &TableDescriptor, expr: &str) -> Vec<u32> {
 
 /// Whether an expression's text names a column, quoted or not.
 fn mentions(expr: &str, column: &str) -> bool {
-    let word = |c: char| c.is_alphanumeric() || c == '_' || c == '$';
+    let word = |c: char| unicode::is_alphanumeric(c) || c == '_' || c == '$';
     expr.match_indices(column).any(|(at, found)| {
         !expr[..at].chars().next_back().is_some_and(word)
             && !expr[at + found.len()..].chars().next().is_some_and(word)

@@ -101,8 +101,11 @@ pub(super) fn result(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> O
 
 pub(super) fn definition(reader: &Reader<'_>, routine: &RoutineDescriptor) -> String {
     let (noun, name) = (routine.kind.noun(), qualified_name(reader.catalog, routine));
-    let mut out =
-        format!("CREATE OR REPLACE {} {name}({})\n", noun.to_uppercase(), arguments(reader, routine, true));
+    let mut out = format!(
+        "CREATE OR REPLACE {} {name}({})\n",
+        noun.to_ascii_uppercase(),
+        arguments(reader, routine, true)
+    );
     if let Some(result) = result(reader.catalog, routine) {
         let _ = writeln!(out, " RETURNS {result}");
     }

@@ -141,11 +141,11 @@ pub(super) fn routines(ctx: &VirtualContext<'_>, rows: &mut Rows) -> Result<()> 
             ("routine_name", text(&routine.name)),
             (
                 "routine_type",
-                optional(routine.aggregate.is_none().then(|| routine.kind.noun().to_uppercase())),
+                optional(routine.aggregate.is_none().then(|| routine.kind.noun().to_ascii_uppercase())),
             ),
             ("routine_body", text(if routine.language == Language::Sql { "SQL" } else { "EXTERNAL" })),
             ("routine_definition", optional(viewer.owns(routine.id).then_some(source))),
-            ("external_language", text(routine.language.name().to_uppercase())),
+            ("external_language", text(routine.language.name().to_ascii_uppercase())),
             ("parameter_style", text("GENERAL")),
             ("is_deterministic", yes(routine.volatility == Volatility::Immutable)),
             ("sql_data_access", text("MODIFIES")),

@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use base::unicode;
 use datum::builtin::range::FAMILIES;
 use datum::{Datum, Error, Result, Type, text};
 use sql_eval::EvalContext;
@@ -115,7 +116,7 @@ fn call(callee: Callee, lines: &[&str]) -> Result<Vec<(Datum, Type)>> {
 
 /// The type that a polymorphic parameter is given for this argument.
 fn likely(line: &str) -> Type {
-    if line.contains(|c: char| c.is_alphabetic()) {
+    if line.contains(unicode::is_alphabetic) {
         Type::Text
     } else if line.contains('.') {
         Type::Numeric

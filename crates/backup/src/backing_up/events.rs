@@ -55,7 +55,7 @@ pub fn of_change(at: Timestamp, id: DescriptorId, before: &Snapshot, after: &Sna
         (Some(old), Some(_)) if is_replaced => ("TRUNCATE or rewrite of", old),
         (Some(old), Some(_)) => ("ALTER", old),
     };
-    Some(Event { at, what: format!("{verb} {}", kind.to_uppercase()), object, rows: None })
+    Some(Event { at, what: format!("{verb} {}", kind.to_ascii_uppercase()), object, rows: None })
 }
 
 /// If there are too many, those that destroy nothing go first.

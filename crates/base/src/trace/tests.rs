@@ -119,7 +119,7 @@ fn a_traceparent_has_the_format_of_the_standard() {
     );
     for wrong in [
         String::new(),
-        text.to_uppercase(),
+        text.to_ascii_uppercase(),
         format!("{text}-more"),
         format!("ff{}", &text[2..]),
         text.replace("-0a", "-+a"),

@@ -225,10 +225,10 @@ impl Snapshot {
         self.regions_of(table.database)?;
         Some(match self.locality_options(table).as_slice() {
             [] => "REGIONAL BY TABLE IN PRIMARY REGION".to_owned(),
-            [(_, kind)] => kind.to_uppercase(),
+            [(_, kind)] => kind.to_ascii_uppercase(),
             [(_, kind), (option, name), ..] => {
                 let word = if option == LOCALITY_REGION { "IN" } else { "AS" };
-                format!("{} {word} {}", kind.to_uppercase(), quote_name(name))
+                format!("{} {word} {}", kind.to_ascii_uppercase(), quote_name(name))
             }
         })
     }

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use base::unicode;
 use num_bigint::BigInt;
 
 use super::calendar::{
@@ -53,7 +54,7 @@ fn not_supported(name: &str, ty: &str) -> Error {
 
 fn find<'n>(name: &'n str, ty: &str) -> Result<(Cow<'n, str>, Field)> {
     let is_lower = name.bytes().all(|byte| byte.is_ascii_lowercase());
-    let lower = if is_lower { Cow::Borrowed(name) } else { Cow::Owned(name.to_lowercase()) };
+    let lower = if is_lower { Cow::Borrowed(name) } else { Cow::Owned(unicode::to_lowercase(name)) };
     match field(&lower) {
         Some(found) => Ok((lower, found)),
         None => Err(not_recognized(&lower, ty)),

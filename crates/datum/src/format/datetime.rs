@@ -254,8 +254,8 @@ pub(super) fn ordinal_suffix(digits: &str, case: Case) -> &'static str {
 
 fn cased(text: &str, case: Case) -> String {
     match case {
-        Case::Upper => text.to_uppercase(),
-        Case::Lower => text.to_lowercase(),
+        Case::Upper => text.to_ascii_uppercase(),
+        Case::Lower => text.to_ascii_lowercase(),
         Case::Capital => text.to_owned(),
     }
 }
@@ -384,7 +384,11 @@ impl Moment<'_> {
             Key::Tz => {
                 self.not_for_intervals()?;
                 if let Some((_, name)) = self.zone {
-                    out.push_str(&if case == Case::Lower { name.to_lowercase() } else { name.to_owned() });
+                    out.push_str(&if case == Case::Lower {
+                        name.to_ascii_lowercase()
+                    } else {
+                        name.to_owned()
+                    });
                 }
             }
             Key::Tzh => {

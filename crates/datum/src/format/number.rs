@@ -526,7 +526,7 @@ impl<'a> Writer<'a> {
                 Key::Currency => self.out.push(' '),
                 Key::RomanUpper | Key::RomanLower => {
                     let text = roman.clone().unwrap_or_default();
-                    let text = if key == Key::RomanLower { text.to_lowercase() } else { text };
+                    let text = if key == Key::RomanLower { text.to_ascii_lowercase() } else { text };
                     if fill {
                         self.out.push_str(&text);
                     } else {

@@ -4,6 +4,7 @@
 //! [`translate`] rewrites a pattern for the crate `regex`, or with back references and look-around for `fancy-regex`.
 //! Both take the first alternative that matches.
 
+use base::unicode;
 use posix_regex::Groups;
 
 use super::{bad, unknown_flag};
@@ -438,7 +439,7 @@ fn escape(chars: &[char], i: usize, in_class: bool, out: &mut String) -> Result<
             push(out, u32::from_str_radix(&digits, 8).map_err(|_| wrong())?)?;
             return Ok(end);
         }
-        c if c.is_alphanumeric() => return Err(wrong()),
+        c if unicode::is_alphanumeric(c) => return Err(wrong()),
         c => {
             out.push('\\');
             if c.is_ascii_punctuation() {

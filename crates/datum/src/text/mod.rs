@@ -12,6 +12,7 @@ mod scalar;
 
 use std::sync::Arc;
 
+use base::unicode;
 use smol_str::SmolStr;
 
 use crate::error::{Error, Result, sqlstate};
@@ -179,7 +180,7 @@ fn parse_reg(text: &str, ty: Type) -> Result<u32> {
         return parse_oid(text);
     }
     let (code, what) = match ty {
-        Type::RegType => match Type::from_name(&text.to_lowercase()) {
+        Type::RegType => match Type::from_name(&unicode::to_lowercase(text)) {
             Some(found) => return Ok(found.oid()),
             None => (sqlstate::UNDEFINED_OBJECT, "type"),
         },
@@ -199,5 +200,5 @@ pub fn lower(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
     }
-    text.chars().map(|c| c.to_lowercase().next().unwrap_or(c)).collect()
+    text.chars().map(|c| unicode::lowercase_chars(c).next().unwrap_or(c)).collect()
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use base::map::{HashMap, HashSet};
+use base::unicode;
 use base::{Timestamp, TxnId};
 use catalog::{DescriptorId, Snapshot};
 use history::{Blocker, Client};
@@ -207,7 +208,7 @@ pub(crate) fn shown_query(query: &str, state: &str) -> String {
 
 /// The parser takes the body of a routine as a string, and so misses its syntax errors.
 fn may_have_body(query: &str) -> bool {
-    let mut words = query.split(|c: char| !c.is_alphanumeric() && c != '_');
+    let mut words = query.split(|c: char| !unicode::is_alphanumeric(c) && c != '_');
     words.any(|word| ["do", "function", "procedure"].iter().any(|it| word.eq_ignore_ascii_case(it)))
 }
 

@@ -57,7 +57,7 @@ async fn new_features_wait_until_no_node_holds_the_version() {
         let error = error.as_db_error().expect("an error of the server");
         assert_eq!(error.code(), &SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "{statement}: {error}");
         let feature = error.message().strip_suffix(" needs cluster version 5, and the cluster has version 4");
-        assert!(feature.is_some_and(|feature| statement.to_uppercase().contains(feature)), "{error}");
+        assert!(feature.is_some_and(|feature| statement.to_ascii_uppercase().contains(feature)), "{error}");
         assert!(error.hint().is_some_and(|hint| hint.contains("holdfast node status")));
     }
     let refused = cluster.refused_command(0, &["decommission", "4"]);

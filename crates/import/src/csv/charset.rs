@@ -40,7 +40,7 @@ impl Charset {
     /// The name that `--encoding` takes.
     pub fn name(self) -> String {
         match self {
-            Charset::Web(encoding) => encoding.name().to_lowercase(),
+            Charset::Web(encoding) => encoding.name().to_ascii_lowercase(),
             Charset::Dos(number, _) => format!("cp{number}"),
         }
     }

@@ -1,5 +1,7 @@
 //! [`Column`]: collects how the values of a column can be read, and decides how they are.
 
+use base::unicode;
+
 use crate::csv::moment::{self, DateOrder};
 use crate::csv::number;
 use crate::csv::reading::{self as r, Conversion, Reader, Readings, Signs, Strictness, ValueReadings};
@@ -155,7 +157,7 @@ impl Column {
     pub fn is_foreign(&self, reader: &Reader, value: &str) -> bool {
         let mut column = self.clone();
         let is_refused = column.add(reader, value, || 0, &mut String::new()).is_err();
-        value.chars().any(char::is_alphabetic)
+        value.chars().any(unicode::is_alphabetic)
             && (is_refused || self.count > 0 && self.left != 0 && column.left == 0)
     }
 

@@ -2,6 +2,8 @@
 //!
 //! No name means two months in two of these languages.
 
+use base::unicode;
+
 /// For each month, its names and abbreviations in lower case.
 const NAMES: [&[&str]; 12] = [
     &[
@@ -49,14 +51,15 @@ const NAMES: [&[&str]; 12] = [
 
 /// The month at the beginning of a text, from 1, and the text after it.
 pub fn read(text: &str) -> Option<(u16, &str)> {
-    let end = text.find(|c: char| !c.is_alphabetic()).unwrap_or(text.len());
+    let end = text.find(|c: char| !unicode::is_alphabetic(c)).unwrap_or(text.len());
     let (name, rest) = text.split_at(end);
     // The longest name has 10 letters.
     if !(3..=12).contains(&name.len()) {
         return None;
     }
-    let is_same =
-        |known: &&str| known.eq_ignore_ascii_case(name) || !name.is_ascii() && **known == name.to_lowercase();
+    let is_same = |known: &&str| {
+        known.eq_ignore_ascii_case(name) || !name.is_ascii() && **known == unicode::to_lowercase(name)
+    };
     let at = NAMES.iter().position(|names| names.iter().any(is_same))?;
     Some((u16::try_from(at).ok()? + 1, rest))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::unicode;
 use unicode_normalization::UnicodeNormalization as _;
 
 use crate::dump::names::fold_column;
@@ -15,8 +16,8 @@ pub fn identifier(text: &str) -> String {
     let mut name = String::new();
     // macOS stores `ü` in file names as two characters.
     for c in text.nfc() {
-        if c.is_alphanumeric() {
-            name.extend(c.to_lowercase());
+        if unicode::is_alphanumeric(c) {
+            name.extend(unicode::lowercase_chars(c));
         } else if !name.is_empty() && !name.ends_with('_') {
             name.push('_');
         }
@@ -54,7 +55,7 @@ pub fn unique(names: &[String]) -> Vec<String> {
 
 /// What two spellings of a name have in common: `Kunden-Nr.` and `kunden_nr` are the same column.
 pub fn folded(name: &str) -> String {
-    name.nfc().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+    name.nfc().filter(|c| unicode::is_alphanumeric(*c)).flat_map(unicode::lowercase_chars).collect()
 }
 
 /// Reads the name of a table as SQL does: `Shop.Orders` is `shop.orders`, and `"Orders"` keeps its case.

@@ -4,6 +4,7 @@
 //! them is kept.
 
 use anyhow::{Result, bail};
+use base::unicode;
 
 use crate::csv::column::Column;
 use crate::csv::reading::Reader;
@@ -71,7 +72,8 @@ impl Notes {
     /// # Errors
     /// If one of them cannot be a row.
     pub fn continued(mut self, record: &Record<'_>, reader: &Reader) -> Result<Option<Notes>> {
-        let is_number = |text: &str| !text.contains(char::is_alphabetic) && text.contains(char::is_numeric);
+        let is_number =
+            |text: &str| !text.contains(unicode::is_alphabetic) && text.contains(unicode::is_numeric);
         let is_note = only_value(record).is_some_and(|(_, text)| !is_number(text))
             || self.is_legend && begins_with_text(record, &self.columns, reader);
         if is_note && self.texts.len() < NOTES {
@@ -118,7 +120,7 @@ pub fn text(record: &Record<'_>) -> String {
 pub fn is_total(record: &Record<'_>) -> bool {
     let mut filled = record.values().map(|value| value.text.trim()).filter(|text| !text.is_empty());
     let Some(first) = filled.next() else { return false };
-    let is_number = |text: &str| text.contains(char::is_numeric);
+    let is_number = |text: &str| text.contains(unicode::is_numeric);
     TOTALS.iter().any(|word| word.eq_ignore_ascii_case(first.trim_end_matches(':'))) && filled.all(is_number)
 }
 

@@ -2,6 +2,8 @@
 //!
 //! Each way is a bit, so the ways that are left for a column are the intersection of those of its values.
 
+use base::unicode;
+
 use crate::csv::moment::{self, DateOrder, Moment};
 use crate::csv::number::{self, Number};
 
@@ -138,7 +140,7 @@ impl Reader {
     /// Reads a boolean.
     pub fn boolean(&self, value: &str, strictness: Strictness) -> Option<(bool, Signs)> {
         if let Some((yes, no)) = &self.booleans {
-            let lower = value.to_lowercase();
+            let lower = unicode::to_lowercase(value);
             if lower == *yes || lower == *no {
                 return Some((lower == *yes, 0));
             }

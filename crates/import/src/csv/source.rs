@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use anyhow::{Result, bail};
+use base::unicode;
 use encoding_rs::Encoding;
 
 use crate::copy_row::CopyRow;
@@ -406,7 +407,7 @@ impl Source {
             if is_system_column(&names::identifier(&file_names[at])) {
                 let what = format!("column {}: renamed to {name}, because its name is taken", file_names[at]);
                 plan.note(layout.header_line, what);
-            } else if !layout.names.is_empty() && *name != file_names[at].to_lowercase() {
+            } else if !layout.names.is_empty() && *name != unicode::to_lowercase(&file_names[at]) {
                 plan.remark(format!("column {} is named {name}", column_label(layout, at)));
             }
             if let Some(place) = column.outlier() {

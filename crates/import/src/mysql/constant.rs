@@ -2,6 +2,7 @@
 //!
 //! Only what is known to give the result of MySQL is computed. Everything else is an error, which says what is missing.
 
+use base::unicode;
 use jiff::Span;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::strtime;
@@ -205,10 +206,8 @@ fn number(number: Option<Decimal>) -> Computed {
 }
 
 /// MySQL changes the case of each character by itself, so `ß` stays.
-fn with_case<I: ExactSizeIterator<Item = char>>(text: &str, change: fn(char) -> I) -> String {
-    let one =
-        |c: char| Some(change(c)).filter(|changed| changed.len() == 1).and_then(|mut changed| changed.next());
-    text.chars().map(|c| one(c).unwrap_or(c)).collect()
+fn with_case(text: &str, change: fn(char) -> char) -> String {
+    text.chars().map(change).collect()
 }
 
 fn literal(value: &Literal) -> Computed {
@@ -331,7 +330,7 @@ fn call(name: &str, arguments: &[Constant], session: &Session) -> Computed {
             Ok(Constant::Json(Json::Array(values.iter().map(Constant::json).collect::<Result<_, _>>()?)))
         }
         ("json_object", pairs) if pairs.len() % 2 == 0 => {
-            let pairs = pairs.chunks_exact(2).map(|pair| Ok((pair[0].text(), pair[1].json()?)));
+            let pairs = pairs.as_chunks().0.iter().map(|[key, value]| Ok((key.text(), value.json()?)));
             Ok(Constant::Json(Json::Object(pairs.collect::<Result<_, String>>()?)))
         }
         _ if has_null => Ok(Constant::Null),
@@ -404,14 +403,14 @@ fn call(name: &str, arguments: &[Constant], session: &Session) -> Computed {
             Some(value) => text(format!("{value:X}")),
             None => Err("hex of a fraction is unknown".to_owned()),
         },
-        ("hex", [value]) => text(hex(&value.bytes()).to_uppercase()),
+        ("hex", [value]) => text(hex(&value.bytes()).to_ascii_uppercase()),
         ("unhex", [value]) => value.clone().unhex(),
 
         ("concat", [_, ..]) if !arguments.iter().any(|value| matches!(value, Constant::Bytes(_))) => {
             text(arguments.iter().map(Constant::text).collect())
         }
-        ("lower" | "lcase", [value]) => text(with_case(&value.text(), char::to_lowercase)),
-        ("upper" | "ucase", [value]) => text(with_case(&value.text(), char::to_uppercase)),
+        ("lower" | "lcase", [value]) => text(with_case(&value.text(), unicode::lower_char)),
+        ("upper" | "ucase", [value]) => text(with_case(&value.text(), unicode::upper_char)),
         ("ltrim", [value]) => text(value.text().trim_start_matches(' ').to_owned()),
         ("rtrim", [value]) => text(value.text().trim_end_matches(' ').to_owned()),
         ("replace", [value, from, to]) if !from.text().is_empty() => {
@@ -465,9 +464,9 @@ impl Constant {
     fn unhex(self) -> Computed {
         let text = self.text();
         let digits = if text.len() % 2 == 1 { format!("0{text}") } else { text };
-        let pairs = digits.as_bytes().chunks_exact(2).map(|pair| {
+        let pairs = digits.as_bytes().as_chunks().0.iter().map(|&[high, low]| {
             let digit = |digit: u8| char::from(digit).to_digit(16);
-            u8::try_from(digit(pair[0])? << 4 | digit(pair[1])?).ok()
+            u8::try_from(digit(high)? << 4 | digit(low)?).ok()
         });
         Ok(pairs.collect::<Option<_>>().map_or(Constant::Null, Constant::Bytes))
     }

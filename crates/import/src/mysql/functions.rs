@@ -1,5 +1,6 @@
 //! Translates functions and operators of MySQL whose result differs in PostgreSQL.
 
+use base::unicode;
 use sqlparser::ast::BinaryOperator;
 
 use crate::dump::expr::{Call, Sql, common_type, unify};
@@ -307,7 +308,7 @@ fn date_format(format: &str) -> Option<String> {
             }
             None => "",
         };
-        if plain.contains(|c: char| c.is_alphanumeric()) {
+        if plain.contains(|c: char| unicode::is_alphanumeric(c)) {
             out += &format!("\"{plain}\"");
         } else {
             out += &plain;

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use base::unicode;
+
 use crate::dump::insert::Literals;
 use crate::dump::names::{self, Quotes};
 
@@ -72,7 +74,7 @@ pub fn what(statement: &str) -> StatementClass {
                     while matches!(upper.get(at + 1), Some(&("IF" | "NOT" | "EXISTS" | "BODY"))) {
                         at += 1;
                     }
-                    let kind = rest[found.unwrap_or_default()].to_lowercase();
+                    let kind = rest[found.unwrap_or_default()].to_ascii_lowercase();
                     let why = match &kind[..] {
                         "trigger" => "triggers are not converted",
                         "event" => "there are no scheduled events",
@@ -137,7 +139,7 @@ impl<'a> Token<'a> {
 pub fn tokens(mut text: &str, backslashes: bool, ansi_quotes: bool) -> Vec<Token<'_>> {
     let mut tokens = Vec::new();
     while let Some(first) = text.chars().next() {
-        let is_word = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$' | '@');
+        let is_word = |c: char| unicode::is_alphanumeric(c) || matches!(c, '_' | '$' | '@');
         let (token, length): (fn(_) -> _, _) = match first {
             '\'' | '"' | '`' => {
                 let has_escapes = backslashes && (first == '\'' || first == '"' && !ansi_quotes);

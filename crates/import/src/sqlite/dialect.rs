@@ -1,5 +1,6 @@
 //! [`Sqlite`]: how SQLite's expressions differ from those of PostgreSQL.
 
+use base::unicode;
 use sqlparser::ast::{DataType, Expr};
 use sqlparser::dialect::{Dialect as Parsed, SQLiteDialect};
 
@@ -209,7 +210,7 @@ fn pattern(format: &str) -> Result<String, String> {
             // Letters would be read as a part of the pattern.
             match c {
                 '"' | '\\' => return Err(format!("the format '{format}'")),
-                c if c.is_alphabetic() => pattern.extend(['"', c, '"']),
+                c if unicode::is_alphabetic(c) => pattern.extend(['"', c, '"']),
                 c => pattern.push(c),
             }
             continue;

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
+use base::unicode;
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
@@ -62,7 +63,7 @@ impl Bodies {
         let Some(at) = trigger.iter().rposition(|word| word.is("EXECUTE")) else { return false };
         let call = &trigger[at..];
         let names_column = |text: &str| {
-            text.split(|c: char| !c.is_alphanumeric() && c != '_')
+            text.split(|c: char| !unicode::is_alphanumeric(c) && c != '_')
                 .any(|word| word.eq_ignore_ascii_case(column))
         };
         // The trigger functions that come with PostgreSQL fill the column of their first argument.
@@ -111,7 +112,7 @@ impl Bodies {
         let (written, rest) = words.split_at(name_len(words));
         let Some(last) = written
             .last()
-            .filter(|it| it.text.starts_with(|c: char| c.is_alphabetic() || c == '_' || c == '"'))
+            .filter(|it| it.text.starts_with(|c: char| unicode::is_alphabetic(c) || c == '_' || c == '"'))
         else {
             return Ok(None);
         };

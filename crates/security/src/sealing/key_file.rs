@@ -75,7 +75,7 @@ mod tests {
             let hex: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
             let texts = [
                 format!("{}\n{}", &hex[..60], &hex[60..]),
-                hex.to_uppercase(),
+                hex.to_ascii_uppercase(),
                 hex,
                 STANDARD.encode(key),
                 STANDARD_NO_PAD.encode(key),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::unicode;
 use base::{NodeId, RangeId, Span};
 use exec::KeyNames;
 use proto::{RangeMode, RangeStatus};
@@ -125,12 +126,14 @@ fn name(range: &proto::RangeDescriptor) -> Html {
 /// The page of all ranges.
 pub async fn all(visit: &Visit<'_>) -> Html {
     let (listed, query) = (list(visit).await, &visit.query);
-    let (names, wanted) = (visit.observer.key_names(), query.get("q").trim().to_lowercase());
+    let (names, wanted) = (visit.observer.key_names(), unicode::to_lowercase(query.get("q").trim()));
     let matches = |range: &&RangeStatus| {
         wanted.is_empty()
             || wanted.parse() == Ok(range.descriptor.range_id().0)
             || wanted.parse() == Ok(range.descriptor.id.0)
-            || names.tables_in(&range.descriptor.span).any(|table| table.to_lowercase().contains(&wanted))
+            || names
+                .tables_in(&range.descriptor.span)
+                .any(|table| unicode::to_lowercase(table).contains(&wanted))
     };
     let mut found: Vec<&RangeStatus> = listed.as_deref().unwrap_or_default().iter().filter(matches).collect();
     let counted = |name: &str, count: usize| format!("{name} {}", units::count(count as u64));

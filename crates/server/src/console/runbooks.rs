@@ -1,5 +1,6 @@
 //! The runbooks of the manual. The binary contains them, because an operator may reach nothing but the cluster.
 
+use base::unicode;
 use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 
 use super::html::{Content as _, Html};
@@ -123,8 +124,8 @@ fn anchor(events: &[Event<'_>]) -> String {
             _ => {}
         }
     }
-    title.retain(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
-    title.to_lowercase().replace(' ', "-")
+    title.retain(|c| unicode::is_alphanumeric(c) || matches!(c, ' ' | '-' | '_'));
+    unicode::to_lowercase(&title).replace(' ', "-")
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The page of statement statistics: the rows of pg_stat_statements and holdfast_multi_range_statements.
 
+use base::unicode;
 use exec::statement_stats::StatementRow;
 
 use super::html::Column::{Long, Number};
@@ -20,11 +21,11 @@ const ORDERS: [(&str, &str, fn(&StatementRow) -> f64); 6] = [
 pub async fn page(visit: &Visit<'_>) -> Html {
     let Visit { console, observer, query, .. } = visit;
     let all = console.statements.get(console.parts.sql.statements()).await;
-    let wanted = query.get("q").trim().to_lowercase();
+    let wanted = unicode::to_lowercase(query.get("q").trim());
     let seen = all.found.rows.iter().filter(|row| observer.sees_statement(&row.key));
     let total: f64 = seen.clone().map(|row| row.total_ms).sum();
     let mut found: Vec<&StatementRow> =
-        seen.filter(|row| wanted.is_empty() || row.text.to_lowercase().contains(&wanted)).collect();
+        seen.filter(|row| wanted.is_empty() || unicode::to_lowercase(&row.text).contains(&wanted)).collect();
     let (.., by) = ORDERS.iter().find(|(name, ..)| *name == query.get("order")).unwrap_or(&ORDERS[0]);
     found.sort_by(|a, b| by(b).total_cmp(&by(a)));
     let (shown, pages) = paged(query, &found);

@@ -1,5 +1,6 @@
 //! The functions and operators of citext. The values are defined in [`datum::extensions::citext`].
 
+use base::unicode;
 use datum::builtin::Builtin;
 use datum::error::Result;
 use datum::extensions::citext::{pack, spelling};
@@ -81,6 +82,6 @@ fn translated(s: String, from: &str, to: &str, ctx: &EvalContext<'_>) -> Result<
     let Datum::Text(once) = call(text::translate, [s, lower(from), to.to_owned()], ctx)? else {
         return Err(arity("translate"));
     };
-    let upper = from.chars().map(|c| c.to_uppercase().next().unwrap_or(c)).collect();
+    let upper = from.chars().map(|c| unicode::uppercase_chars(c).next().unwrap_or(c)).collect();
     call(text::translate, [once.to_string(), upper, to.to_owned()], ctx)
 }

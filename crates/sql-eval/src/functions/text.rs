@@ -1,5 +1,6 @@
 //! Functions of text: length, case, trimming, padding, searching, splitting, quoting, format().
 
+use base::unicode::{self, lower_char, upper_char};
 use datum::error::{Error, Result, invalid, out_of_range, sqlstate};
 use datum::get;
 use datum::interrupt::{checkpoint, stoppable};
@@ -236,23 +237,6 @@ fn concat2(a: &str, b: &str) -> Result<SmolStr> {
     Ok(SmolStr::from(out))
 }
 
-/// Maps one character to one, like the C library. A character whose mapping has several characters is unchanged.
-fn upper_char(c: char) -> char {
-    let mut mapped = c.to_uppercase();
-    match (mapped.next(), mapped.next()) {
-        (Some(one), None) => one,
-        _ => c,
-    }
-}
-
-fn lower_char(c: char) -> char {
-    let mut mapped = c.to_lowercase();
-    match (mapped.next(), mapped.next()) {
-        (Some(one), None) => one,
-        _ => c,
-    }
-}
-
 fn map_chars(s: &str, f: fn(char) -> char) -> SmolStr {
     s.chars().map(f).collect()
 }
@@ -267,7 +251,7 @@ fn capitalize(s: &str) -> SmolStr {
     s.chars()
         .map(|c| {
             let mapped = if inside { lower_char(c) } else { upper_char(c) };
-            inside = c.is_alphanumeric();
+            inside = unicode::is_alphanumeric(c);
             mapped
         })
         .collect()

@@ -3,6 +3,7 @@
 //! Each byte of the text belongs to one token, with two exceptions: a hyphenated word is followed by its parts, and a
 //! URL by its host and its path. The time is linear in the length of the text.
 
+use base::unicode;
 use unicode_normalization::char::is_combining_mark;
 
 /// The kind of a token. The numbers are PostgreSQL's.
@@ -107,7 +108,8 @@ type TokenMatch = (Kind, usize);
 
 /// Digits of other scripts count as letters, as in the C library.
 pub(crate) fn is_letter(c: char) -> bool {
-    c.is_alphabetic() || (!c.is_ascii() && c.is_numeric() && c > '\u{600}' && !is_number_sign(c))
+    unicode::is_alphabetic(c)
+        || (!c.is_ascii() && unicode::is_numeric(c) && c > '\u{600}' && !is_number_sign(c))
 }
 
 /// Superscripts, fractions and numbers in circles.

@@ -175,7 +175,7 @@ impl<'a> Query<'a> {
 
     fn must_return(&self, code: &'static str, wanted: &str) -> Error {
         let place = match self.header.column {
-            "" => format!("in {}", self.header.clauses.form.name().to_uppercase()),
+            "" => format!("in {}", self.header.clauses.form.name().to_ascii_uppercase()),
             column => format!("for column \"{column}\""),
         };
         Error::new(code, format!("JSON path expression {place} must return {wanted}"))

@@ -1,5 +1,6 @@
 //! Tests of values, functions and their encodings.
 
+mod characters;
 mod eval;
 mod functions;
 mod fuzz;

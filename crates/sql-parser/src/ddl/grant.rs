@@ -146,7 +146,7 @@ impl Parser<'_> {
                 }));
             }
             other @ (K::LANGUAGE | K::TABLESPACE | K::FOREIGN | K::PARAMETER) => {
-                let what = format!("a privilege ON {}", other.text().to_uppercase());
+                let what = format!("a privilege ON {}", other.text().to_ascii_uppercase());
                 return Ok(self.skip_objects(Error::unsupported(what)));
             }
             _ => return Ok(GrantOn::Named(ObjectKind::Table, self.qname_list()?)),

@@ -178,7 +178,7 @@ impl Parser<'_> {
             | K::XMLSERIALIZE
                 if paren =>
             {
-                return Err(Error::unsupported(self.text(t).to_uppercase()).at(pos as usize));
+                return Err(Error::unsupported(self.text(t).to_ascii_uppercase()).at(pos as usize));
             }
             K::COLLATION if paren && self.kw_at(2) == K::FOR => {
                 self.i += 3;

@@ -1,6 +1,7 @@
 //! Resolves the name of a cluster setting.
 
 use base::thresholds;
+use base::unicode;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
@@ -15,7 +16,7 @@ pub(super) fn check_name(name: &str) -> Result<()> {
     if known.contains(&name) {
         return Ok(());
     }
-    let wanted: String = name.chars().take(NAME_CHARS_MAX).collect::<String>().to_lowercase();
+    let wanted: String = unicode::to_lowercase(&name.chars().take(NAME_CHARS_MAX).collect::<String>());
     let candidates = known.iter().map(|other| (edit_distance(&wanted, other), *other));
     let nearest =
         candidates.filter(|(distance, other)| *distance <= wanted.len() / 2 || other.contains(&wanted)).min();

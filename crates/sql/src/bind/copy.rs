@@ -374,7 +374,7 @@ fn copy_options(copy: &ast::Copy, columns: &[String]) -> Result<(CopyOptions, Co
                 sqlstate::INVALID_PARAMETER_VALUE,
                 format!(
                     "argument to option \"{}\" must be a list of column names",
-                    what.to_lowercase().replace(' ', "_")
+                    what.to_ascii_lowercase().replace(' ', "_")
                 ),
             )),
         }

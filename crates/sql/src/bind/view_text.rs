@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use base::unicode;
 use catalog::{CatalogView, ColumnId, DescriptorId, FIRST_USER_ID, TableDescriptor};
 use datum::datetime::TimeZone;
 use datum::{ColumnType, Error, Result, Type};
@@ -267,7 +268,7 @@ impl Mentions {
                 for (_, first, ..) in self.objects.iter().filter(|(_, first, last, _)| first != last) {
                     let token = at(*first)?;
                     let found = source(text, &token);
-                    if found == quote_identifier(old) || found.to_lowercase() == old {
+                    if found == quote_identifier(old) || unicode::to_lowercase(found) == old {
                         out.push((token.pos as usize..token.end as usize, quote_identifier(name)));
                     }
                 }

@@ -231,7 +231,7 @@ impl Show<'_> {
                     }
                     // SQL's words without parentheses. Most have no OID.
                     (_, name, []) if function.oid == 0 || matches!(name, "current_user" | "session_user") => {
-                        self.push(&name.to_uppercase());
+                        self.push(&name.to_ascii_uppercase());
                     }
                     (_, name, args) => self.call(&quote_identifier(name), args),
                 }

@@ -19,7 +19,7 @@ pub fn key(table: &TableDescriptor, style: Style<'_>) -> Option<String> {
     let key = table.inheritance.key.as_ref()?;
     let part = |(at, part): (usize, String)| part + &collate_clause(&key.collations, at, style);
     let parts: Vec<String> = key_parts(table, style).into_iter().enumerate().map(part).collect();
-    Some(format!("{} ({})", key.strategy.name().to_uppercase(), parts.join(", ")))
+    Some(format!("{} ({})", key.strategy.name().to_ascii_uppercase(), parts.join(", ")))
 }
 
 /// `FOR VALUES IN (1, 2)` or `DEFAULT`. `types` are the present types of the key.

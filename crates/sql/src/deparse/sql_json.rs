@@ -155,7 +155,7 @@ impl Written {
             }
             _ => format!("{}{unique}{returning}", self.members()),
         };
-        format!("{}({inside})", form.name().to_uppercase())
+        format!("{}({inside})", form.name().to_ascii_uppercase())
     }
 
     /// The operands of a constructor, with their order and what happens to NULL.

@@ -1,6 +1,7 @@
 //! Functions between the names and the OIDs of objects: regclass and similar types, `format_type`, and
 //! `pg_…_is_visible`.
 
+use base::unicode;
 use catalog::access::Privileges;
 use catalog::names::{name_parts, regclass, regclass_name, split_identifiers, without_spaces};
 use catalog::*;
@@ -215,7 +216,7 @@ fn regprocin(call: &CatalogCall<'_>) -> Result<Datum> {
     {
         return Ok(found);
     }
-    let plain = text.strip_prefix("pg_catalog.").unwrap_or(text).trim_matches('"').to_lowercase();
+    let plain = unicode::to_lowercase(text.strip_prefix("pg_catalog.").unwrap_or(text).trim_matches('"'));
     match crate::extensions::functions_found(call.catalog, text).as_slice() {
         [one] => Ok(Datum::Oid(one.oid)),
         _ if is_lenient(call) => Ok(Datum::Null),
@@ -365,7 +366,7 @@ fn named_type(name: &Datum) -> Option<Type> {
     if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
         return Type::from_oid(text.parse().ok()?);
     }
-    let lower = text.to_lowercase();
+    let lower = unicode::to_lowercase(&text);
     let known = ["pg_catalog.", "\"pg_catalog\"."].iter().find_map(|schema| lower.strip_prefix(schema));
     let mut plain = known.unwrap_or(&lower).to_owned();
     if let (Some(open), Some(close)) = (plain.find('('), plain.find(')'))
@@ -389,7 +390,7 @@ fn system_type_oid(name: &Datum) -> Option<u32> {
     if let Some(ty) = named_type(name) {
         return Some(ty.oid());
     }
-    let wanted = plain_name(name).to_lowercase();
+    let wanted = unicode::to_lowercase(&plain_name(name));
     PSEUDO_TYPES.iter().find(|(_, name, ..)| *name == wanted).map(|(oid, ..)| *oid)
 }
 
@@ -402,7 +403,7 @@ fn plain_name(name: &Datum) -> String {
 /// Finds a function by `name(type, …)`.
 pub(crate) fn procedure(text: &str) -> Option<u32> {
     let (name, args) = text.trim().strip_suffix(')')?.split_once('(')?;
-    let name = plain_name(&Datum::text(name)).to_lowercase();
+    let name = unicode::to_lowercase(&plain_name(&Datum::text(name)));
     // Functions that only types refer to are not overloaded.
     if let Datum::Oid(oid @ 1..) = crate::procs::io_function(&name) {
         return Some(oid);

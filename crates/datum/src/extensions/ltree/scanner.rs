@@ -2,6 +2,8 @@
 
 use std::sync::LazyLock;
 
+use base::unicode;
+
 use crate::error::{Error, Result, sqlstate};
 
 /// The most characters of a label.
@@ -87,5 +89,6 @@ pub(super) fn is_label_char(c: char) -> bool {
     if c.is_ascii() {
         return c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     }
-    c.is_alphabetic() || DIGIT.as_ref().is_some_and(|digit| digit.is_match(c.encode_utf8(&mut [0; 4])))
+    unicode::is_alphabetic(c)
+        || DIGIT.as_ref().is_some_and(|digit| digit.is_match(c.encode_utf8(&mut [0; 4])))
 }

@@ -31,7 +31,9 @@ fn value<'c>(copy: &'c ast::Copy, name: &str) -> Result<Option<(&'c str, usize)>
 fn choice(copy: &ast::Copy, name: &str, words: &[&'static str]) -> Result<&'static str> {
     let Some((text, pos)) = value(copy, name)? else { return Ok(words[0]) };
     let word = words.iter().copied().find(|word| word.eq_ignore_ascii_case(text));
-    word.ok_or_else(|| invalid(format!("COPY {} \"{text}\" not recognized", name.to_uppercase())).at(pos))
+    word.ok_or_else(|| {
+        invalid(format!("COPY {} \"{text}\" not recognized", name.to_ascii_uppercase())).at(pos)
+    })
 }
 
 fn default(copy: &ast::Copy, options: &CopyOptions) -> Result<Option<String>> {

@@ -134,7 +134,7 @@ impl Binder<'_> {
                         };
                         if found != kind {
                             let word = object_word(found);
-                            return wrong(is, &format!("{} to remove a {word}", word.to_uppercase()));
+                            return wrong(is, &format!("{} to remove a {word}", word.to_ascii_uppercase()));
                         }
                         Some(if kind == ObjectKind::View {
                             DropObject::View(table)

@@ -124,7 +124,7 @@ impl Binder<'_> {
                 if *p < 0 {
                     return bad(format!(
                         "{}({p}) precision must not be negative",
-                        scalar.pg_name().to_uppercase()
+                        scalar.pg_name().to_ascii_uppercase()
                     ));
                 }
                 (*p).min(6)

@@ -243,6 +243,6 @@ fn check_clauses(clauses: Clauses) -> Result<()> {
         _ => return Ok(()),
     };
     let detail =
-        format!("Only {listed} is allowed in ON {event} for {}().", clauses.form.name().to_uppercase());
+        format!("Only {listed} is allowed in ON {event} for {}().", clauses.form.name().to_ascii_uppercase());
     Err(Error::new(sqlstate::SYNTAX_ERROR, format!("invalid ON {event} behavior")).detail(detail))
 }

@@ -95,9 +95,9 @@ mod tests {
     fn nodes(regions: &str) -> Vec<NodeCondition> {
         let node = |(id, region): (u64, char)| NodeCondition {
             node: NodeId(id),
-            live: region.is_lowercase(),
-            lost: region.is_uppercase(),
-            locality: Locality::parse(&format!("region={},zone={id}", region.to_lowercase())).unwrap(),
+            live: region.is_ascii_lowercase(),
+            lost: region.is_ascii_uppercase(),
+            locality: Locality::parse(&format!("region={},zone={id}", region.to_ascii_lowercase())).unwrap(),
             ..NodeCondition::default()
         };
         (0..).zip(regions.chars()).map(node).collect()
