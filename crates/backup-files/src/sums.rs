@@ -83,3 +83,16 @@ impl SpanCursor {
         (span_of(items.get(self.0)?).start <= *key).then_some(self.0)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Manifests store these sums, and a restore compares them.
+    #[test]
+    fn the_hash_does_not_change() {
+        let mut sum = Sum::default();
+        sum.add(&Key::from(&b"key"[..]), b"value");
+        assert_eq!(sum.hash, 0xb8c6_0e61_8818_dbab_a1ac_c3b9_99dd_ac0c);
+    }
+}

@@ -1,5 +1,6 @@
 //! The hash of a key, for tables in memory. Nothing stores it, but nodes send the key filters of joins, made of
-//! hashes to each other, so it must not change within a cluster.
+//! hashes to each other, so it must not change within a cluster. Values therefore write only numbers and bytes: the `Hash`
+//! of `str`, of slices and of other crates' types may write something else in their next version.
 
 use std::hash::Hasher;
 
@@ -20,6 +21,18 @@ pub fn hash_key(key: &[Datum]) -> u64 {
         }
     }
     hasher.finish()
+}
+
+#[inline]
+pub(crate) fn hash_text(text: &str, state: &mut impl Hasher) {
+    state.write(text.as_bytes());
+    state.write_u8(0xff);
+}
+
+#[inline]
+pub(crate) fn hash_bytes(bytes: &[u8], state: &mut impl Hasher) {
+    state.write_usize(bytes.len());
+    state.write(bytes);
 }
 
 /// Needs one multiplication for each eight bytes. A number has one hash, whichever method writes it.

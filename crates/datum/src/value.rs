@@ -17,6 +17,7 @@ use smol_str::SmolStr;
 
 pub use crate::datetime::Interval;
 use crate::error::{Error, Result, sqlstate};
+use crate::hash::{hash_bytes, hash_text};
 pub use crate::json::Jsonb;
 pub use crate::numeric::Numeric;
 
@@ -358,19 +359,10 @@ impl Datum {
             Float4(f) => hash_f64(f64::from(*f), state),
             Float8(f) => hash_f64(*f, state),
             Numeric(n) => n.hash(state),
-            Text(s) => {
-                state.write(s.as_bytes());
-                state.write_u8(0xff);
-            }
-            Json(s) => {
-                state.write(s.as_bytes());
-                state.write_u8(0xff);
-            }
-            Bytea(b) => {
-                state.write_usize(b.len());
-                state.write(b);
-            }
-            Packed(ty, bytes) => ty.key(bytes).hash(state),
+            Text(s) => hash_text(s, state),
+            Json(s) => hash_text(s, state),
+            Bytea(b) => hash_bytes(b, state),
+            Packed(ty, bytes) => hash_bytes(ty.key(bytes), state),
             Date(d) => state.write_i32(*d),
             Time(t) | Timestamp(t) | TimestampTz(t) => state.write_i64(*t),
             TimeTz(t, zone) => {

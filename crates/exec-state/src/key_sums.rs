@@ -82,3 +82,14 @@ fn hash_bytes(key: &[u8], value: &[u8]) -> u128 {
     hasher.write(key);
     hasher.finish128().as_u128()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Checkpoints of index builds store these hashes, and nodes of different releases compare them.
+    #[test]
+    fn the_hash_does_not_change() {
+        assert_eq!(hash(&Key::from(&b"key"[..]), b"value"), 0x3dbb_f6f4_445b_85c8_4d7d_83b0_71f8_08e0);
+    }
+}

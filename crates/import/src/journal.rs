@@ -232,3 +232,12 @@ impl Journal {
 fn get<'a, T: tokio_postgres::types::FromSql<'a> + Default>(row: &'a Row, column: &str) -> T {
     row.try_get(column).unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    /// A later release may go on with an import, and compares its hash with the stored one.
+    #[test]
+    fn the_hash_does_not_change() {
+        assert_eq!(super::after(7, b"item"), 0x1826_ab72_7dc1_e594);
+    }
+}

@@ -11,6 +11,7 @@ use std::hash::{Hash, Hasher};
 use smol_str::SmolStr;
 
 use crate::error::Result;
+use crate::hash::hash_text;
 use crate::numeric::Numeric;
 pub use parse::validate;
 
@@ -328,10 +329,10 @@ impl Hash for Jsonb {
         state.write_u8(self.order_class(false));
         match self {
             Jsonb::Number(n) => n.hash(state),
-            Jsonb::String(s) => s.hash(state),
+            Jsonb::String(s) => hash_text(s, state),
             Jsonb::Array(items) => items.iter().for_each(|item| item.hash(state)),
             Jsonb::Object(fields) => fields.iter().for_each(|(key, value)| {
-                key.hash(state);
+                hash_text(key, state);
                 value.hash(state);
             }),
             _ => {}

@@ -20,7 +20,6 @@ pub mod notation;
 mod parse;
 pub use convert::Groups;
 pub use decimal::{Decimal, Sum};
-pub(crate) use parse::write_u64;
 #[cfg(test)]
 mod tests;
 
@@ -329,10 +328,19 @@ impl Hash for Numeric {
         } else if let Some((mantissa, scale)) = self.canonical() {
             match mantissa.to_i128() {
                 Some(mantissa) => hash_trimmed(Decimal { mantissa, scale }, state),
-                None => (mantissa, scale).hash(state),
+                None => hash_long(&mantissa, scale, state),
             }
         }
     }
+}
+
+/// Nodes [send these hashes](crate::hash), so they must not follow the `Hash` of `BigInt`, which is free to change.
+fn hash_long<H: Hasher>(mantissa: &BigInt, scale: u16, state: &mut H) {
+    let bytes: Vec<u8> = mantissa.iter_u64_digits().flat_map(u64::to_le_bytes).collect();
+    state.write_usize(if mantissa.is_negative() { 0 } else { 2 });
+    state.write_usize(bytes.len() / size_of::<u64>());
+    state.write(&bytes);
+    state.write_u16(scale);
 }
 
 fn hash_trimmed<H: Hasher>(value: Decimal, state: &mut H) {

@@ -109,8 +109,8 @@ impl Numeric {
     pub fn write(&self, out: &mut Vec<u8>) {
         match self {
             Numeric::Small { mantissa, scale } => {
-                let mut buffer = [0u8; 20];
-                let digits = write_u64(mantissa.unsigned_abs(), &mut buffer);
+                let mut buffer = core::fmt::NumBuffer::new();
+                let digits = mantissa.unsigned_abs().format_into(&mut buffer).as_bytes();
                 write_scaled(*mantissa < 0, digits, usize::from(*scale), out);
             }
             Numeric::Big(big) => {
@@ -164,19 +164,6 @@ impl fmt::Display for Numeric {
         let mut out = Vec::new();
         self.write(&mut out);
         f.pad(std::str::from_utf8(&out).map_err(|_| fmt::Error)?)
-    }
-}
-
-/// The decimal digits of `value` at the end of `buffer`.
-pub(crate) fn write_u64(mut value: u64, buffer: &mut [u8; 20]) -> &[u8] {
-    let mut at = buffer.len();
-    loop {
-        at -= 1;
-        buffer[at] = b'0' + (value % 10) as u8;
-        value /= 10;
-        if value == 0 {
-            return &buffer[at..];
-        }
     }
 }
 

@@ -117,11 +117,7 @@ pub(crate) fn parse_xid(text: &str) -> u32 {
 
 /// Appends an integer.
 pub fn write_i64(value: i64, out: &mut Vec<u8>) {
-    if value < 0 {
-        out.push(b'-');
-    }
-    let mut buffer = [0u8; 20];
-    out.extend_from_slice(crate::numeric::write_u64(value.unsigned_abs(), &mut buffer));
+    out.extend_from_slice(value.format_into(&mut core::fmt::NumBuffer::new()).as_bytes());
 }
 
 /// "char": the first character, or the one of an octal escape. PostgreSQL keeps a byte, which beyond ASCII is no text:

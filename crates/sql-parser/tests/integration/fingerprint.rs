@@ -72,3 +72,9 @@ fn the_fingerprint_ignores_only_constants_case_and_spaces() {
     ];
     assert_eq!(std::collections::BTreeSet::from(different.map(of)).len(), different.len());
 }
+
+/// The history and the pins of plans store it.
+#[test]
+fn the_fingerprint_does_not_change() {
+    assert_eq!(last("SELECT a, 'é' FROM \"T\" WHERE b IN (1, 2)").fingerprint(), 0x8358_22f7_942e_e5b2);
+}
