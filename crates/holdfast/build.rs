@@ -2,6 +2,9 @@
 //!
 //! The commit is `HEAD` of the checkout. Without git or without `.git`, it is the variable `HOLDFAST_COMMIT`.
 
+#[path = "../storage-rocks/run_path.rs"]
+mod run_path;
+
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,6 +13,7 @@ use std::process::Command;
 const COMMIT_DIGITS: usize = 7;
 
 fn main() {
+    run_path::add_for_shared_rocksdb();
     // Read at run time: checkouts that share a target directory share this program.
     let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
     // Cargo shortens an absolute path only if it is inside of the package. So in another checkout it finds another list of

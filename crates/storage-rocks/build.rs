@@ -3,6 +3,8 @@
 //! `librocksdb-sys` has the headers, also when it links the library of `cargo xtask setup`. All builds of the library
 //! have C++20, RTTI and no assertions, and so have these files.
 
+mod run_path;
+
 use std::env;
 use std::path::PathBuf;
 
@@ -10,7 +12,8 @@ const SOURCES: [&str; 4] =
     ["src/encryption/file_system.cc", "src/device_syncs.cc", "src/disk_reads.cc", "src/block_memory.cc"];
 
 fn main() {
-    refuse_unoptimised_release();
+    refuse_release_with_test_library();
+    run_path::add_for_shared_rocksdb();
     for source in SOURCES {
         println!("cargo::rerun-if-changed={source}");
     }
@@ -31,13 +34,11 @@ fn main() {
         .compile("holdfast_file_system");
 }
 
-/// A plain `cargo build --release` must not silently link the library that was compiled for the tests.
-fn refuse_unoptimised_release() {
-    println!("cargo::rerun-if-env-changed=ROCKSDB_LIB_DIR");
-    let is_unoptimised = env::var("ROCKSDB_LIB_DIR").is_ok_and(|dir| dir.ends_with("-unoptimised"));
-    if is_unoptimised && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
-        println!(
-            "cargo::error=RocksDB was compiled for tests only; `cargo xtask build` compiles it for releases"
-        );
+/// A plain `cargo build --release` must not silently link a library of the tests: it is slow, or lies outside the binary.
+fn refuse_release_with_test_library() {
+    let is_for_tests = env::var("ROCKSDB_LIB_DIR")
+        .is_ok_and(|dir| dir.ends_with("-unoptimised") || dir.ends_with("-conda-forge/lib"));
+    if is_for_tests && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+        println!("cargo::error=this RocksDB is for tests only; `cargo xtask build` compiles it for releases");
     }
 }

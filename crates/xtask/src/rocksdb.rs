@@ -1,9 +1,10 @@
 //! The RocksDB library.
 //!
-//! It is compiled once per machine, outside every target directory. `.cargo/rocksdb-VERSION.toml`, which git ignores,
+//! It is installed or compiled once per machine, outside every target directory. `.cargo/rocksdb-VERSION.toml`, which git ignores,
 //! tells cargo and editors where it is; `.cargo/config.toml` includes that file if it is there.
 
 mod compile;
+mod conda_forge;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -52,23 +53,45 @@ pub fn cargo_for(crates: &[String]) -> Result<Command> {
     if crates.iter().any(|name| ROCKS.contains(&name.as_str())) { cargo_with_rocksdb() } else { Ok(cargo()) }
 }
 
-/// Provides a library for the tests and the demo: the optimised one if this machine has it. Returns its folder.
+/// Provides a library for the tests and the demo: one that this machine has compiled, or else that of conda-forge.
+/// Without either it compiles the unoptimised variant. Returns its folder.
 pub fn library() -> Result<PathBuf> {
-    let has_optimised = Variant::Optimised.dir()?.join(LIBRARY).is_file();
-    provide(if has_optimised { Variant::Optimised } else { Variant::Development })
+    for variant in [Variant::Optimised, Variant::Development] {
+        if variant.dir()?.join(LIBRARY).is_file() {
+            return provide(variant);
+        }
+    }
+    match conda_forge::library(versions().1) {
+        Ok(Some(dir)) => return tell_cargo(dir, Linkage::Shared),
+        Ok(None) => {}
+        // The package does not exist for each processor, and the channel may be out of reach.
+        Err(error) => eprintln!("conda-forge's RocksDB cannot be installed: {error:#}"),
+    }
+    provide(Variant::Development)
 }
 
 /// Compiles this variant if it is not there yet, and tells cargo where it is. Returns its folder.
 pub fn provide(variant: Variant) -> Result<PathBuf> {
     let dir = variant.dir()?;
-    let file = root().join(".cargo").join(config_file());
     if !dir.join(LIBRARY).is_file() {
         // It may lead cargo to a library that is gone.
-        let _ = std::fs::remove_file(&file);
+        let _ = std::fs::remove_file(config_path());
         eprintln!("compiling RocksDB once, into {}; this takes several minutes", dir.display());
         compile::run(variant, &dir)?;
     }
-    let text = config(&dir)?;
+    tell_cargo(dir, Linkage::Static)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Linkage {
+    Static,
+    Shared,
+}
+
+/// Writes the file that leads cargo to the library in this folder, and returns the folder.
+fn tell_cargo(dir: PathBuf, linkage: Linkage) -> Result<PathBuf> {
+    let file = config_path();
+    let text = config(&dir, linkage)?;
     if std::fs::read_to_string(&file).ok().as_ref() != Some(&text) {
         std::fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
     }
@@ -80,12 +103,17 @@ pub fn config_file() -> String {
     format!("rocksdb-{}.toml", versions().1)
 }
 
+fn config_path() -> PathBuf {
+    root().join(".cargo").join(config_file())
+}
+
 /// What cargo sets for build scripts, unless the environment has these variables already.
-fn config(dir: &Path) -> Result<String> {
+fn config(dir: &Path, linkage: Linkage) -> Result<String> {
     let dir = dir.to_str().with_context(|| format!("{} is not UTF-8", dir.display()))?;
     // A string of JSON is one of TOML.
     let dir = serde_json::to_string(dir)?;
-    Ok(format!("[env]\nROCKSDB_LIB_DIR = {dir}\nROCKSDB_STATIC = \"1\"\n"))
+    let is_static = if linkage == Linkage::Static { "ROCKSDB_STATIC = \"1\"\n" } else { "" };
+    Ok(format!("[env]\nROCKSDB_LIB_DIR = {dir}\n{is_static}"))
 }
 
 /// Of the crate, and of the RocksDB in it.
@@ -99,7 +127,9 @@ mod tests {
 
     #[test]
     fn cargo_is_told_where_the_library_is() {
-        let text = config(Path::new("/home/a \"b\"/.cache")).unwrap();
+        let text = config(Path::new("/home/a \"b\"/.cache"), Linkage::Static).unwrap();
         assert_eq!(text, "[env]\nROCKSDB_LIB_DIR = \"/home/a \\\"b\\\"/.cache\"\nROCKSDB_STATIC = \"1\"\n");
+        let text = config(Path::new("/lib"), Linkage::Shared).unwrap();
+        assert_eq!(text, "[env]\nROCKSDB_LIB_DIR = \"/lib\"\n");
     }
 }
