@@ -1,6 +1,5 @@
 //! `holdfast backup …`: commands on backups that need no cluster.
 
-use std::io::Write as _;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, anyhow};
@@ -81,8 +80,7 @@ pub fn run(BackupCommand::Verify(options): BackupCommand) -> Result<()> {
         Error::PassphraseNeeded => anyhow!("{error}: set HOLDFAST_ENCRYPTION_PASSPHRASE"),
         error => error.into(),
     })?;
-    // The exit status counts, also if nobody reads the output to its end.
-    drop(std::io::stdout().write_all(text(&report).as_bytes()));
+    base::outln!("{}", text(&report));
     match &report.problems[..] {
         [] => Ok(()),
         [problem] => Err(Damage(problem.to_string()).into()),
@@ -108,5 +106,5 @@ fn text(report: &Report) -> String {
         );
         lines.push("ok".to_owned());
     }
-    lines.join("\n") + "\n"
+    lines.join("\n")
 }

@@ -64,6 +64,5 @@ fn unexpected(addr: &str) -> anyhow::Error {
 
 /// Prints a line. A reader that has gone does not end a repair.
 fn say(line: impl std::fmt::Display) {
-    use std::io::Write as _;
-    drop(writeln!(std::io::stdout(), "{line}"));
+    base::outln!("{line}");
 }

@@ -32,6 +32,8 @@ pub fn watch(metrics: &Registry) -> impl Future<Output = !> + use<> {
 /// Gives the blocks of memtables, which have 1 MiB, and larger buffers mappings of their own. glibc would raise its
 /// threshold for that up to 32 MiB, and the arena of each thread would then keep the most that it ever had.
 pub fn return_large_buffers() {
+    // By default mimalloc keeps the pages of its arenas four times as long as `LOOK_EVERY`.
+    mimalloc::option_set(mimalloc::sys::mi_option_arena_purge_mult, 1);
     #[cfg(target_env = "gnu")]
     // SAFETY: these calls only set options, and may be made at any time.
     unsafe {

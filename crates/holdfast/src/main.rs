@@ -50,6 +50,8 @@ fn refuse_huge_pages() {
     // SAFETY: a plain system call that only changes how this process gets memory. If it fails, the process uses more
     // memory.
     unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, 1, 0, 0, 0) };
+    // With its default of 2, mimalloc would return only free blocks of 2 MiB, so as not to split huge pages.
+    mimalloc::option_set(mimalloc::sys::mi_option_allow_thp, 1);
 }
 
 fn main() -> ExitCode {

@@ -1,6 +1,5 @@
 //! [`run`]: imports the files of a command, one after the other.
 
-use std::io::Write as _;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
@@ -147,11 +146,7 @@ pub fn open_dump(input: Input, format: Format, start: Start) -> Result<Box<dyn S
 
 /// Prints a line. The import goes on if nobody reads it any more, as after `| head`.
 fn say(line: std::fmt::Arguments<'_>) {
-    if let Err(error) = writeln!(std::io::stdout(), "{line}")
-        && error.kind() != std::io::ErrorKind::BrokenPipe
-    {
-        base::errln!("cannot print \"{line}\": {error}");
-    }
+    base::outln!("{line}");
 }
 
 fn print_plan(name: &str, plan: &Plan) {
