@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from bench.servers import Failed
 
-# What callgrind adds to the name of a recursive function, and the hash that rustc adds.
+# What callgrind adds to the name of a recursive function, and the hash in the symbols of releases up to 0.5.0.
 SUFFIX = re.compile(r"(::h[0-9a-f]{16})?('\d+)?$")
 
 

@@ -14,12 +14,13 @@ from streams.database import Database
 from streams.sinks import Webhook, serving
 
 from .activities import Activity, Backups, Changefeed, Expiry, Replication
+from .indexes import Indexes
 from .member import Member, wait
 from .migrations import Migrations
 from .regions import REGIONS, Regions
 from .tickets import Tickets
 from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
-from .views import Views
+from .views import CHOICES_FROM, Views
 
 # The cluster version of the new binary.
 NEW_VERSION = 8
@@ -88,6 +89,8 @@ class Run:
                 Regions(self.database, self.members),
                 Views(self.database, self.members, self.old_version),
             ]
+        if self.old_version >= CHOICES_FROM:
+            self.activities.append(Indexes(self.database, self.members))
         for client in self.clients:
             client.start()
         print("beside the transfers:", ", ".join(type(activity).__name__.lower() for activity in self.activities) or "nothing", flush=True)
