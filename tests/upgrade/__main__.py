@@ -13,6 +13,8 @@ They are checked after each restart. From 0.4.0 on, so are:
 - a sequence: it repeats no value, and is in order after the upgrade;
 - a database in three regions, with clients in each;
 - views of both binaries: they give the same rows at all nodes, and keep their meaning after the upgrade.
+
+From 0.5.0 on, so are indexes on letters that Unicode 18 has changed, and on the operators of a domain.
 """
 
 import contextlib
