@@ -111,7 +111,8 @@ unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let class = class_of(layout);
-        let kept = class.and_then(|class| STACKS.with(|stacks| stacks[class].pop()));
+        // `try_with` is inlined also in a build with several codegen units, and `with` is not. It cannot fail here.
+        let kept = class.and_then(|class| STACKS.try_with(|stacks| stacks[class].pop()).ok()?);
         // SAFETY: neither layout has the size zero.
         kept.unwrap_or_else(|| unsafe { Counted.alloc(class.map_or(layout, layout_of)) })
     }
@@ -127,7 +128,7 @@ unsafe impl GlobalAlloc for Allocator {
         let class = class_of(layout);
         // SAFETY: the caller got the block for this layout, so it has the layout of the class.
         unsafe {
-            if !class.is_some_and(|class| STACKS.with(|stacks| stacks[class].push(block))) {
+            if !class.is_some_and(|class| STACKS.try_with(|stacks| stacks[class].push(block)) == Ok(true)) {
                 Counted.dealloc(block, class.map_or(layout, layout_of));
             }
         }
