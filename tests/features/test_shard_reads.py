@@ -151,11 +151,13 @@ def test_the_scan_stays_ordered_if_shards_cannot_pick_the_first_rows(start, vers
 
 def test_joins_run_in_all_shards_but_the_one_that_is_cut(session):
     session.execute("SET enable_nestloop = off")
-    # A gateway that does not know the ranges yet has more shards refused.
-    session.execute("SELECT count(*) FROM customer")
-    for query in JOINS:
-        plan = explained(session, query, "ANALYZE, BUFFERS")
-        assert plan.count("Joined In Shards: 15") == plan.count("Hash Cond") > 0, plan
+
+    def all_join_in_shards():
+        plans = [explained(session, query, "ANALYZE, BUFFERS") for query in JOINS]
+        return all(plan.count("Joined In Shards: 15") == plan.count("Hash Cond") > 0 for plan in plans)
+
+    # A gateway that does not know the ranges has more shards refused: at first, and whenever their Raft groups have joined.
+    eventually(all_join_in_shards, what="each join runs in 15 shards")
 
 
 @pytest.mark.parametrize("query, most", [
