@@ -30,6 +30,8 @@ impl Version {
     pub const RELEASE_0_4: Version = Version(7);
     /// What version 0.5.0 adds. `docs/operate/upgrade.md` lists it.
     pub const RELEASE_0_5: Version = Version(8);
+    /// What version 0.6.0 adds. `docs/operate/upgrade.md` lists it.
+    pub const RELEASE_0_6: Version = Version(9);
 
     /// The oldest cluster version at which this binary runs.
     pub const OLDEST: Version = Version::INITIAL;
