@@ -152,6 +152,27 @@ fn calls_of_version_7_keep_their_bytes() {
 }
 
 #[test]
+fn calls_of_version_8_keep_their_bytes() {
+    let recorded = &mut Recorded::read("testdata/calls-8.txt");
+    for call in check::<Call>(recorded, "call") {
+        assert!(call.since() <= Version::RELEASE_0_5);
+    }
+    check::<Result<server::placement::settle::Step, String>>(recorded, "settle-answer");
+    check::<Vec<Vec<base::Key>>>(recorded, "footprints-answer");
+    check::<(Bytes, Duration)>(recorded, "limited-answer");
+    check::<Vec<exec::LimitUsage>>(recorded, "limits-answer");
+    check::<exec::sequence::Reply>(recorded, "sequence-answer");
+    check::<history::Excerpt>(recorded, "history-answer");
+    check::<exec::plan_pins::OutlineAnswer>(recorded, "outline-answer");
+
+    // The enums that are new in this version. A later variant is listed here once its sender checks the cluster version.
+    recorded.has_variants::<exec::sequence::Request>(&[]);
+    recorded.has_variants::<exec::sequence::Reply>(&[]);
+    recorded.has_variants::<history::Record>(&[]);
+    recorded.has_variants::<exec::plan_pins::OutlineAnswer>(&[]);
+}
+
+#[test]
 fn admin_calls_keep_their_bytes() {
     let recorded = &mut Recorded::read("testdata/admin.txt");
     for (version, question) in check::<(Version, Question)>(recorded, "question") {
