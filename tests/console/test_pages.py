@@ -143,7 +143,7 @@ def test_upgrades_snapshots_and_decommissioning_are_jobs(cluster, start):
         return psql(node.url(), "-c", "SELECT kind, state, description, progress FROM holdfast_jobs", check=False)
 
     held = start(flags=["--hold-version", "4"])
-    assert jobs(held) == "upgrade|waiting|raise the cluster version from 4 to 8|waits for node 1\n"
+    assert jobs(held) == "upgrade|waiting|raise the cluster version from 4 to 9|waits for node 1\n"
 
     # At this rate, a snapshot takes minutes.
     [first] = nodes = cluster(flags=["--rebalance-rate", "10000"])

@@ -62,7 +62,7 @@ def test_an_upgrade_keeps_names_and_stores_nothing_newer_before_its_end(start):
     assert node.stop() == 0
     node.flags = [flag for flag in node.flags if flag not in held]
     node.start()
-    eventually(lambda: node.metrics()["holdfast_cluster_version"] == 8)
+    eventually(lambda: node.metrics()["holdfast_cluster_version"] == 9)
     psql(node.url(), stdin=";\n".join(NEWER_DEFINITIONS))
     assert psql(node.url(), "-c", "TABLE own") == "own|own|own|own|own|own|own\n"
     built_in = "SELECT uuid_extract_version(pg_catalog.uuidv7()), json_value('1', '$' RETURNING int), any_value(2)"

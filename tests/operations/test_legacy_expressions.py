@@ -45,7 +45,7 @@ def finish_upgrade(node):
     assert node.stop() == 0
     node.flags = [flag for flag in node.flags if flag not in HELD]
     node.start()
-    eventually(lambda: node.metrics()["holdfast_cluster_version"] == 8)
+    eventually(lambda: node.metrics()["holdfast_cluster_version"] == 9)
 
 
 def legacy_objects(node):

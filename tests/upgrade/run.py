@@ -23,7 +23,7 @@ from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
 from .views import CHOICES_FROM, Views
 
 # The cluster version of the new binary.
-NEW_VERSION = 8
+NEW_VERSION = 9
 # Statements, by the cluster version that they need.
 FEATURES = {
     7: "ALTER DATABASE holdfast SET tcp_user_timeout = 60000",

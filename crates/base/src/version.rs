@@ -36,7 +36,7 @@ impl Version {
     /// The oldest cluster version at which this binary runs.
     pub const OLDEST: Version = Version::INITIAL;
     /// The newest version that this binary knows.
-    pub const NEWEST: Version = Version::RELEASE_0_5;
+    pub const NEWEST: Version = Version::RELEASE_0_6;
 }
 
 impl fmt::Display for Version {

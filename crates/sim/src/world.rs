@@ -254,7 +254,7 @@ fn first_version(options: &Options, has_regions: bool) -> Option<Version> {
     match options.seed {
         _ if options.outage.is_some() => None,
         seed if seed % 7 == 6 && !needs_newer => Some(Version::OLDEST),
-        seed if seed % 21 == 12 => Some(Version::RELEASE_0_4),
+        seed if seed % 21 == 12 => Some(Version::RELEASE_0_5),
         _ => None,
     }
 }

@@ -43,7 +43,7 @@ async fn new_features_wait_until_no_node_holds_the_version() {
     cluster.join();
     let holder = cluster.id(2);
     let held = format!(
-        "cluster version 4\nversion 8 waits for node {holder}: it is starting, or has --hold-version 4"
+        "cluster version 4\nversion 9 waits for node {holder}: it is starting, or has --hold-version 4"
     );
     wait_for_status(&cluster, 3, &held);
 
@@ -68,21 +68,21 @@ async fn new_features_wait_until_no_node_holds_the_version() {
     wait_for_status(
         &cluster,
         0,
-        &format!("cluster version 4\nversion 8 waits for node {holder}: it does not answer"),
+        &format!("cluster version 4\nversion 9 waits for node {holder}: it does not answer"),
     );
     // Each version can be held.
-    for version in ["5", "7"] {
+    for version in ["5", "8"] {
         cluster.set_options(&["--hold-version", version]);
         cluster.restart(2);
         let held = format!(
-            "cluster version {version}\nversion 8 waits for node {holder}: it is starting, or has --hold-version {version}"
+            "cluster version {version}\nversion 9 waits for node {holder}: it is starting, or has --hold-version {version}"
         );
         (0..4).for_each(|node| wait_for_status(&cluster, node, &held));
         cluster.drain(2);
     }
     cluster.set_options(&[]);
     cluster.restart(2);
-    (0..4).for_each(|node| wait_for_status(&cluster, node, "cluster version 8"));
+    (0..4).for_each(|node| wait_for_status(&cluster, node, "cluster version 9"));
     for statement in NEW_STATEMENTS {
         client.batch_execute(statement).await.expect(statement);
     }
@@ -91,7 +91,7 @@ async fn new_features_wait_until_no_node_holds_the_version() {
     (0..4).for_each(|node| cluster.kill(node));
     cluster.set_options(&["--hold-version", "4"]);
     cluster.restart_all();
-    assert!(cluster.node_status(0).ends_with("cluster version 8\n"));
+    assert!(cluster.node_status(0).ends_with("cluster version 9\n"));
 }
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn a_new_cluster_and_a_new_node_begin_at_the_newest_version() {
     cluster.set_options(&["--hold-version", "4"]);
     cluster.join();
     for node in 0..3 {
-        assert!(cluster.node_status(node).ends_with("cluster version 8\n"), "{}", cluster.node_status(node));
+        assert!(cluster.node_status(node).ends_with("cluster version 9\n"), "{}", cluster.node_status(node));
     }
     cluster.connect(2).await.batch_execute(NEW_STATEMENTS[0]).await.expect("a table");
 }

@@ -103,14 +103,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_caller_of_any_version_can_read_the_answer() {
-        for known in [4, 5, 6, 7, 8] {
+        for known in [4, 5, 6, 7, 8, 9] {
             assert_eq!(answer(&encode(&(known, Question::Drain))).await, (known, "Draining".to_owned()));
         }
         let refused = |version| {
-            format!("Refused(\"the node knows versions 4 to 8, and the request has version {version}\")")
+            format!("Refused(\"the node knows versions 4 to 9, and the request has version {version}\")")
         };
         assert_eq!(answer(&[3, 4]).await, (3, refused(3)));
-        assert_eq!(answer(&[9, 99, 1]).await, (8, refused(9)));
+        assert_eq!(answer(&[10, 99, 1]).await, (9, refused(10)));
         for malformed in [&[][..], &[4], &[4, 99], &[4, 4, 0]] {
             assert!(answer(malformed).await.1.contains("malformed"), "{malformed:?}");
         }
