@@ -116,6 +116,31 @@ def test_commits_in_several_ranges_come_to_need_one_command(cluster):
 
 
 @pytest.mark.long
+def test_joins_that_wait_for_long_transactions_hold_up_no_writer_and_log_no_error(cluster):
+    """Each attempt closed the gates of both groups for 2 s. And each join logged that an instance of Raft had stopped."""
+    nodes = list(cluster(3))
+    shop = Shop(nodes, 4)
+    held = [at * ROWS // 4 for at in range(4)]
+    writer, workers = nodes[0].connect(), [nodes[0].connect() for _ in range(2)]
+    # The gates would keep this writer out for longer.
+    writer.execute("SET statement_timeout = '1500ms'")
+
+    def work_until_a_join_fails():
+        # Each worker locks before the other one commits, so the ranges are never free.
+        for offset, worker in enumerate(workers):
+            worker.execute(f"ROLLBACK; BEGIN; SELECT FROM accounts WHERE id = ANY('{{{','.join(str(id + offset) for id in held)}}}') FOR UPDATE")
+            for _ in range(COMMITS // 4):
+                writer.execute("".join(f"UPDATE accounts SET balance = balance WHERE id = {id + 9};" for id in held))
+        return any("transactions hold row locks in it" in node.log.read_text() for node in nodes)
+
+    eventually(work_until_a_join_fails, seconds=120)
+    for worker in workers:
+        worker.execute("ROLLBACK")
+    shop.await_one_group(120)
+    assert [line for node in nodes for line in node.log.read_text().splitlines() if " ERROR " in line] == []
+
+
+@pytest.mark.long
 def test_a_group_that_grows_is_halved_at_a_tenant(cluster):
     [node] = cluster(1)
     session, rng = node.connect(row_factory=dict_row), random.Random(1)

@@ -35,7 +35,7 @@ const SHARE_MIN: f64 = 0.02;
 const IDLE_BELOW: f64 = 0.1;
 /// One task applies the log of a group. So it may take only so many cores, and half of them when it forms.
 const CORES_MAX: f64 = 8.0;
-/// An attempt to join holds up the writers of both groups. So the pause after a failure doubles between these.
+/// An attempt to join may hold up the writers of both groups. So the pause after a failure doubles between these.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
 /// After a group is halved, its load is known again after this time.
 const MEASURED_AFTER: Duration = Duration::from_secs(30);
