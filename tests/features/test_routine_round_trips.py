@@ -38,6 +38,21 @@ SCHEMA = """
         END IF;
         RETURN price_of(i);
     END $$;
+    CREATE SEQUENCE ticket;
+    CREATE FUNCTION snapshot_after(i int, looks text) RETURNS numeric LANGUAGE plpgsql AS $$ BEGIN
+        IF looks = 'clock' THEN PERFORM clock_timestamp();
+        ELSIF looks = 'uuid' THEN PERFORM uuidv7();
+        ELSIF looks = 'sequence' THEN PERFORM nextval('ticket');
+        ELSIF looks = 'name' THEN PERFORM set_config('application_name', i::text, true);
+        ELSIF looks = 'sessions' THEN PERFORM FROM pg_stat_activity WHERE state = 'active';
+        END IF;
+        RETURN (SELECT cluster_logical_timestamp() FROM item WHERE id = i AND price > 0);
+    END $$;
+    CREATE FUNCTION take_timed(i int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN
+        UPDATE item SET price = price - 1 WHERE id = i;
+        INSERT INTO gate SELECT -i WHERE clock_timestamp() >= now();
+        RETURN i;
+    END $$;
     CREATE FUNCTION set_price() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
         SELECT price INTO NEW.price FROM item WHERE id = NEW.item;
         RETURN NEW;
@@ -88,6 +103,7 @@ STATEMENTS = [
     ("updates in a trigger", 7, f"INSERT INTO sale SELECT 1000 + g, 1 + g % 25, 30 + g, 500 {SIXTY}; {PRICES}"),
     ("updates for some rows", 10, f"INSERT INTO sale SELECT 1000 + g, g, NULL, g % 2 * 500 {SIXTY}; {PRICES}"),
     ("changes in a function", 9, f"DO $$ BEGIN PERFORM take(g) {SIXTY}; END $$; {PRICES}"),
+    ("changes beside the clock", 9, f"DO $$ BEGIN PERFORM take_timed(g) {SIXTY}; END $$; {PRICES}"),
 ]
 HOLDS = {
     "row": "SELECT FROM gate FOR UPDATE",
@@ -245,6 +261,19 @@ def test_a_query_after_the_calls_takes_its_own_snapshot(shop):
             SELECT cluster_logical_timestamp() INTO first FROM gate;
             ASSERT first <> (SELECT cluster_logical_timestamp()::text FROM gate);
         END $$""")
+
+
+@pytest.mark.parametrize("looks", ["clock", "uuid", "sequence", "name", "sessions"])
+def test_a_call_that_has_seen_the_present_shares_no_snapshot(shop, looks):
+    """Such a call could tell that its query had missed an earlier commit."""
+    with session_at(shop[1]) as far:
+        far.execute("SET compatibility = 'postgresql-18'")
+
+        def snapshots(looks):
+            return far.execute(f"SELECT count(DISTINCT at) FROM (SELECT snapshot_after(g, '{looks}') at {SIXTY} OFFSET 0) s").fetchone()[0]
+
+        eventually(lambda: snapshots("nothing") < 10)
+        assert snapshots(looks) == 60
 
 
 def test_each_fetch_of_a_cursor_calls_with_a_new_snapshot(shop):

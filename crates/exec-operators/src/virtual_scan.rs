@@ -89,6 +89,8 @@ impl Operator for VirtualScan<'_> {
             let catalog = of_snapshot.as_ref().unwrap_or(&session.catalog);
             let (objects, mut report) = (keys.select(catalog), ClusterReport::default());
             for topic in topics {
+                // Sessions, locks and counters are those of the present (W8).
+                cx.tx.txn.end_shared_snapshot();
                 view_state::gather(&session, *topic, &objects, &mut report).await?;
             }
             if let Some(mut filter) = HistoryFilter::of(self.table.id) {

@@ -1,6 +1,7 @@
 //! Under READ COMMITTED: one snapshot for the statements of several calls of a routine, or for the checks of several rows,
 //! so that their reads can go out together (W8 in docs/internals/round-trips.md).
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -58,6 +59,7 @@ impl Transaction {
     /// # Errors
     /// If the node's clock has failed.
     pub fn share_snapshot(&mut self) -> Result<(), Error> {
+        self.shared_view.iter().for_each(|view| view.knows_present.store(false, Ordering::Relaxed));
         self.begin_statement()?;
         self.ahead.shared = Some(Box::new(SharedSnapshot { view: self.view, memory: None }));
         Ok(())
@@ -67,6 +69,7 @@ impl Transaction {
     pub fn has_shared_snapshot(&self) -> bool {
         let snapshot = self.ahead.shared.as_ref().and_then(|shared| shared.view.snapshot);
         snapshot.is_some_and(|it| it.read_ts.add(AGE_MAX).wall > self.coordinator.clock.physical())
+            && self.shared_view.as_ref().is_none_or(|view| !view.knows_present.load(Ordering::Relaxed))
     }
 
     /// [`Transaction::begin_statement`] after [`Transaction::has_shared_snapshot`].

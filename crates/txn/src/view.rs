@@ -1,6 +1,7 @@
 //! The snapshot of a transaction: how it is taken, what holds it in place, and how others learn where it is.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::Timestamp;
@@ -68,6 +69,8 @@ pub(crate) enum ReadMode {
 /// The read timestamp of a transaction, for code that has no access to the transaction, with that code's own notes.
 pub struct SharedView<T: ?Sized> {
     read_ts: Mutex<Timestamp>,
+    /// [`SharedView::note_present`] was called since the last shared snapshot was taken.
+    pub(crate) knows_present: AtomicBool,
     notes: T,
 }
 
@@ -75,6 +78,12 @@ impl<T: ?Sized> SharedView<T> {
     /// The timestamp of the current statement's snapshot.
     pub fn read_ts(&self) -> Timestamp {
         *self.read_ts.lock()
+    }
+
+    /// An expression has learnt something of the present, such as the time. From that, a routine could tell that its
+    /// next statement reads an earlier snapshot (W8).
+    pub fn note_present(&self) {
+        self.knows_present.store(true, Ordering::Relaxed);
     }
 }
 
@@ -99,7 +108,8 @@ impl Transaction {
 
     /// Returns a view that follows the snapshot from now on. An earlier one stops following it.
     pub fn share_view<T: Send + Sync + 'static>(&mut self, notes: T) -> Arc<SharedView<T>> {
-        let shared = Arc::new(SharedView { read_ts: Mutex::new(self.snapshot_ts()), notes });
+        let read_ts = Mutex::new(self.snapshot_ts());
+        let shared = Arc::new(SharedView { read_ts, knows_present: AtomicBool::new(false), notes });
         self.shared_view = Some(shared.clone());
         shared
     }

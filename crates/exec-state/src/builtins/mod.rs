@@ -158,10 +158,12 @@ impl sql_eval::expr::Session for StatementSession {
     }
 
     fn clock_timestamp(&self) -> i64 {
+        self.note_present();
         self.recorded.clock(|| self.node.now())
     }
 
     fn ascending_timestamp(&self) -> i64 {
+        self.note_present();
         self.recorded.clock(|| {
             let mut last = self.shared.last_ascending_timestamp.lock();
             *last = self.node.now().max(*last + 1);
@@ -206,6 +208,10 @@ impl sql_eval::expr::Session for StatementSession {
     fn set_setting(&self, name: &str, value: &str, local: bool) -> Result<String> {
         if self.is_dry_run {
             return Err(unsupported("set_config"));
+        }
+        if name.eq_ignore_ascii_case("application_name") {
+            // Other sessions see at once how far the routine has come.
+            self.note_present();
         }
         self.recorded
             .once_in_row("set_config", || self.set(name, Some(value), local).map(|_| Datum::Null))?;

@@ -376,7 +376,11 @@ impl Tx {
 
     /// Whether a check waits that must be made before a statement of a routine reads tables (W4).
     pub fn checks_before_reading(&self) -> bool {
-        let is_exempt = || self.postponed.are_of_earlier_rows && self.txn.has_shared_snapshot();
+        // Locks ahead outlast a shared snapshot that has ended at a look at the clock.
+        let is_exempt = || {
+            self.postponed.are_of_earlier_rows
+                && (self.txn.has_shared_snapshot() || self.txn.has_locks_ahead())
+        };
         self.has_postponed() && self.txn.rules().snapshot == SnapshotRule::PerStatement && !is_exempt()
     }
 

@@ -48,6 +48,8 @@ impl StatementSession {
         if let Some(mut taken) = self.ordered_values.if_used()
             && let Some(at) = taken.iter().position(|(id, _)| *id == seen.id)
         {
+            // Ordered values serve as a clock that all sessions share.
+            self.note_present();
             let value = taken[at].1.take_front(1).next;
             if taken[at].1.left == 0 {
                 taken.remove(at);

@@ -19,6 +19,11 @@ impl StatementSession {
         Ok(Datum::text(identifier(show(snapshot))))
     }
 
+    /// See [`txn::SharedView::note_present`].
+    pub(crate) fn note_present(&self) {
+        self.snapshot.iter().for_each(|snapshot| snapshot.note_present());
+    }
+
     /// The read timestamp, in the format that AS OF SYSTEM TIME takes.
     pub(crate) fn logical_timestamp(&self) -> Result<Datum> {
         let at = match &self.snapshot {

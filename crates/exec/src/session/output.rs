@@ -109,6 +109,11 @@ impl<'r, 's> Output<'r, 's> {
         Ok(())
     }
 
+    /// Whether no rows wait here.
+    pub fn has_sent_all(&self) -> bool {
+        self.held.is_empty()
+    }
+
     /// Adds rows, and sends nothing.
     pub fn hold(&mut self, batch: Batch) {
         let batch = match &self.objects {

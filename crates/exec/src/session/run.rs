@@ -485,6 +485,10 @@ impl Session {
         {
             given += batch.len() as u64;
             output.push(batch, may_send).await?;
+            if output.has_sent_all() {
+                // W8: a client that stops reading knows that the next calls have not begun.
+                self.tx.iter_mut().for_each(|tx| tx.txn.end_shared_snapshot());
+            }
             if is_feed {
                 Box::pin(output.send_now()).await?;
             }
