@@ -750,6 +750,8 @@ async fn act(
                 let runs_code = has_triggers
                     || action == ReferentialAction::SetDefault
                     || has_expressions(child, sets_columns, cx)?;
+                // In PostgreSQL an action is a trigger. The AFTER triggers of its rows fire when it has ended.
+                let _depth = triggers::Depth::enter(cx);
                 let mut owner = AsOwner::for_action(child, runs_code, cx);
                 let cx = owner.cx();
                 let written = if child.is_partitioned() { child.tree() } else { child.clone() };

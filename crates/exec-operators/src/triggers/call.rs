@@ -13,7 +13,15 @@ use crate::{AsOwner, Cx};
 const TRIGGER_PROTOCOL_VIOLATED: &str = "39P01";
 
 /// Counts a running trigger for `pg_trigger_depth`, also if its statement is cancelled.
-struct Depth(Arc<SessionShared>);
+pub(crate) struct Depth(Arc<SessionShared>);
+
+impl Depth {
+    pub(crate) fn enter(cx: &Cx<'_>) -> Depth {
+        let shared = cx.session().shared.clone();
+        shared.routines.trigger_depth.fetch_add(1, Ordering::Relaxed);
+        Depth(shared)
+    }
+}
 
 impl Drop for Depth {
     fn drop(&mut self) {
@@ -48,8 +56,7 @@ pub(super) async fn call(
         new: new.map(|row| record(table, row, cx)),
         tables,
     };
-    let depth = Depth(cx.session().shared.clone());
-    depth.0.routines.trigger_depth.fetch_add(1, Ordering::Relaxed);
+    let _depth = Depth::enter(cx);
     let mut owner = AsOwner::in_subscription(table, cx);
     let cx = owner.cx();
     let returned = cx.state.calls.runner.call_trigger(cx, trigger.function, &data).await?;

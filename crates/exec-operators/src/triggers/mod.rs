@@ -19,6 +19,7 @@ use catalog::{ColumnId, TableDescriptor, TriggerDescriptor, TriggerEvent, Trigge
 use datum::{Datum, Result};
 use sql_eval::Expr;
 
+pub(crate) use self::call::Depth;
 use crate::{AsOwner, Cx, eval_rows};
 
 /// What a statement does to a table: it decides which triggers fire.
