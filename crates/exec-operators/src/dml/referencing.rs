@@ -1,7 +1,8 @@
 //! The values of a foreign key in the types of its other side, and the rows that reference a key.
 //!
 //! As in PostgreSQL, the type of the referenced column decides what is equal. If it is `character(n)`, blanks at the end
-//! count on neither side. Otherwise only those of a referencing `character(n)` do not.
+//! count on neither side. Otherwise only those of a referencing `character(n)` do not. Several values of another type may
+//! equal one key: as a `real`, 0.100000001 is 0.1.
 
 use std::sync::Arc;
 
@@ -61,6 +62,12 @@ pub(super) fn convert(
     to: Side<'_>,
     cx: &Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
+    let one = |(at, value): (usize, &Datum)| convert_one(value, type_at(from, at)?, type_at(to, at)?, cx);
+    values.iter().enumerate().map(one).collect()
+}
+
+/// [`convert`] for one column.
+fn convert_one(value: &Datum, from: ColumnType, to: ColumnType, cx: &Cx<'_>) -> Result<Option<Datum>> {
     let eval = cx.eval();
     let cast = |value: &Datum, from: Type, to: Type| match datum::cast::cast(
         value.clone(),
@@ -77,25 +84,21 @@ pub(super) fn convert(
         }
         other => other.map(Some),
     };
-    let mut out = Vec::with_capacity(values.len());
-    for (at, value) in values.iter().enumerate() {
-        let (a, b) = (type_at(from, at)?.ty, type_at(to, at)?.ty);
-        let Some(converted) = cast(value, a, b)? else { return Ok(None) };
-        let may_round =
-            a != b && datum::cast::find(a, b).is_some_and(|found| found.context != CastContext::Implicit);
-        if may_round && cast(&converted, b, a)?.as_ref() != Some(value) {
-            return Ok(None);
-        }
-        match (converted.as_str(), padded_length(type_at(to, at)?, cx)) {
-            (Some(text), Some(length)) => {
-                let text = text.trim_end_matches(' ');
-                let Some(blanks) = length.checked_sub(text.chars().count()) else { return Ok(None) };
-                out.push(Datum::text(format!("{text}{}", " ".repeat(blanks))));
-            }
-            _ => out.push(converted),
-        }
+    let (a, b) = (from.ty, to.ty);
+    let Some(converted) = cast(value, a, b)? else { return Ok(None) };
+    let may_round =
+        a != b && datum::cast::find(a, b).is_some_and(|found| found.context != CastContext::Implicit);
+    if may_round && cast(&converted, b, a)?.as_ref() != Some(value) {
+        return Ok(None);
     }
-    Ok(Some(out))
+    match (converted.as_str(), padded_length(to, cx)) {
+        (Some(text), Some(length)) => {
+            let text = text.trim_end_matches(' ');
+            let Some(blanks) = length.checked_sub(text.chars().count()) else { return Ok(None) };
+            Ok(Some(Datum::text(format!("{text}{}", " ".repeat(blanks)))))
+        }
+        _ => Ok(Some(converted)),
+    }
 }
 
 /// Converts a new key as an assignment to the referencing columns does.
@@ -164,6 +167,53 @@ struct ColumnValue {
     is_padded: bool,
     /// The collation of the referenced column, if it makes texts with different bytes equal.
     equality: Option<Collation>,
+    matching: Matching,
+}
+
+/// Which values of a referencing column equal a key. Only [`Matching::Equal`] can use an index.
+#[derive(PartialEq)]
+enum Matching {
+    /// Those that equal the value.
+    Equal,
+    /// Those that do so after a cast to the type of the key. The value has that type too.
+    CastTo(Type),
+    /// The value, and this one.
+    Either(Datum),
+}
+
+/// Whether the key's type finds other values equal than the type of the referencing column does.
+fn needs_cast(own: Type, theirs: Type, key: &Datum) -> bool {
+    let is_above = |bits: u32| key.as_f64().is_some_and(|key| key.abs() >= (1_u64 << bits) as f64);
+    match (own, theirs) {
+        (Type::Numeric, Type::Float4 | Type::Float8) => true,
+        (Type::Int4 | Type::Int8, Type::Float4) => is_above(f32::MANTISSA_DIGITS),
+        (Type::Int8, Type::Float8) => is_above(f64::MANTISSA_DIGITS),
+        (Type::Array(Type::Int4 | Type::Int8 | Type::Numeric), Type::Array(Type::Float4 | Type::Float8)) => {
+            true
+        }
+        // citext
+        (Type::Builtin(_), Type::Text | Type::Varchar | Type::Bpchar) => true,
+        _ => false,
+    }
+}
+
+/// A local time that was skipped when the clocks were set forward equals the same `timestamptz` as a later one. Returns
+/// it, if `key` has one beside `local`.
+fn skipped_time(key: &Datum, local: &Datum, cx: &Cx<'_>) -> Option<Datum> {
+    // No gap is longer than a day.
+    const DAY_MICROS: i64 = 86_400_000_000;
+    let (Datum::TimestampTz(instant), Datum::Timestamp(_)) = (key, local) else { return None };
+    let eval = cx.eval();
+    let cast = |value: Datum, from: Type, to: Type| {
+        datum::cast::cast(value, from, to.into(), true, eval.settings()).ok()
+    };
+    let day_before = Datum::TimestampTz(instant.checked_sub(DAY_MICROS)?);
+    let Datum::Timestamp(earlier) = cast(day_before, Type::TimestampTz, Type::Timestamp)? else {
+        return None;
+    };
+    let skipped = Datum::Timestamp(earlier.checked_add(DAY_MICROS)?);
+    (skipped != *local && cast(skipped.clone(), Type::Timestamp, Type::TimestampTz)? == *key)
+        .then_some(skipped)
 }
 
 /// What the referencing columns must equal. `None` if no values of theirs do.
@@ -173,10 +223,28 @@ fn column_values(
     (table, columns): Side<'_>,
     cx: &Cx<'_>,
 ) -> Result<Option<Vec<ColumnValue>>> {
-    let Some(values) = convert(key, target, (table, columns), cx)? else { return Ok(None) };
-    let mut wanted = Vec::with_capacity(values.len());
-    for (at, ((id, value), original)) in columns.iter().zip(values).zip(key).enumerate() {
+    let mut wanted = Vec::with_capacity(key.len());
+    for (at, (id, original)) in columns.iter().zip(key).enumerate() {
         let (theirs, own) = (type_at(target, at)?.ty, type_at((table, columns), at)?);
+        let equality = type_at(target, at)?.nondeterministic_collation();
+        if needs_cast(own.ty, theirs, original) {
+            let matching = Matching::CastTo(theirs);
+            wanted.push(ColumnValue {
+                id: *id,
+                value: original.clone(),
+                is_padded: false,
+                equality,
+                matching,
+            });
+            continue;
+        }
+        let referenced = type_at(target, at)?;
+        let Some(value) = convert_one(original, referenced, own, cx)? else { return Ok(None) };
+        // These types round or cut a key, and the result refers to another one.
+        let may_differ = own.ty != theirs && matches!(own.ty, Type::Float4 | Type::Float8 | Type::Name);
+        if may_differ && convert_one(&value, own, referenced, cx)?.as_ref() != Some(original) {
+            return Ok(None);
+        }
         let ends_in_blank = original.as_str().is_some_and(|text| text.ends_with(' '));
         if own.ty == Type::Bpchar && theirs != Type::Bpchar && ends_in_blank {
             return Ok(None);
@@ -184,8 +252,8 @@ fn column_values(
         let is_padded = [theirs, own.ty].contains(&Type::Bpchar)
             && matches!(own.ty, Type::Text | Type::Varchar | Type::Bpchar)
             && padded_length(own, cx).is_none();
-        let equality = type_at(target, at)?.nondeterministic_collation();
-        wanted.push(ColumnValue { id: *id, value, is_padded, equality });
+        let matching = skipped_time(original, &value, cx).map_or(Matching::Equal, Matching::Either);
+        wanted.push(ColumnValue { id: *id, value, is_padded, equality, matching });
     }
     Ok(Some(wanted))
 }
@@ -450,7 +518,9 @@ fn search(
             && !index.is_outdated()
             && keys[..wanted.len()].iter().enumerate().all(|(at, id)| {
                 of(id).is_some_and(|column| {
-                    column.equality == index.equality(at) && !(column.is_padded && index.order(at).is_some())
+                    column.matching == Matching::Equal
+                        && column.equality == index.equality(at)
+                        && !(column.is_padded && index.order(at).is_some())
                 })
             })
     };
@@ -470,11 +540,18 @@ fn search(
         let ordinal = table
             .column_ordinal(column.id)
             .ok_or_else(|| corrupt("a foreign key refers to a column that does not exist"))?;
-        let ty = if column.is_padded { Type::Bpchar } else { ty(ordinal) };
+        let own = if column.is_padded { Type::Bpchar } else { ty(ordinal) };
+        let (mut operand, mut ty) = (Expr::Column(ordinal as u32, own), own);
+        if let Matching::CastTo(to) = column.matching {
+            (operand, ty) = (Expr::Cast { expr: Box::new(operand), to: to.into(), explicit: true }, to);
+        }
         let equal = sql_eval::function::comparison(Comparison::Eq, ty)
             .ok_or_else(|| corrupt("a foreign key's columns cannot be compared"))?;
-        let test =
-            Expr::call(equal, vec![Expr::Column(ordinal as u32, ty), Expr::Const(column.value.clone(), ty)]);
+        let equals = |value: &Datum| Expr::call(equal, vec![operand.clone(), Expr::Const(value.clone(), ty)]);
+        let test = match &column.matching {
+            Matching::Either(other) => Expr::Or(vec![equals(&column.value), equals(other)]),
+            Matching::Equal | Matching::CastTo(_) => equals(&column.value),
+        };
         tests.push(column.equality.and_then(|own| KeyOrder::of(own).test(&test)).unwrap_or(test));
     }
     let rows = layout.row_layout(index.unwrap_or(&table.indexes[0]).id)?;
@@ -504,7 +581,10 @@ fn hash_search(
     layout: &TableLayout,
     wanted: &[ColumnValue],
 ) -> Result<Option<(Vec<Span>, Program, ScanTarget)>> {
-    let [ColumnValue { id, value, is_padded: false, equality: None }] = wanted else { return Ok(None) };
+    let [ColumnValue { id, value, is_padded: false, equality: None, matching: Matching::Equal }] = wanted
+    else {
+        return Ok(None);
+    };
     let table = &layout.table;
     for hashes in layout.inverted.iter().filter(|it| matches!(it.keys[..], [(_, TermClass::Hash)])) {
         let index = &table.indexes[hashes.position];
@@ -544,6 +624,7 @@ fn unindexed_spans(layout: &TableLayout, wanted: &[ColumnValue]) -> Result<Vec<S
         table.sharding.map(|sharding| sharding.column).or(table.region_column()) == Some(column.id)
             && column.equality == table.equality(column.id)
             && !column.is_padded
+            && column.matching == Matching::Equal
     });
     let Some((shards, fixed)) = rows.shards.zip(fixed) else { return Ok(rows.spans()) };
     let shard = shards.of(&fixed.value, &rows.key[shards.column as usize])?;
