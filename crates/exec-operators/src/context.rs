@@ -35,6 +35,8 @@ pub struct StatementState {
     pub(crate) subqueries: super::subquery_cache::SubqueryCache,
     /// The caller may stop before the last row, as a cursor does.
     pub is_fetched_in_parts: bool,
+    /// The query locks rows, and changes none itself.
+    pub only_locks: bool,
     /// An expression has been stopped in the middle of its row.
     pub is_row_waiting: bool,
     /// Rows of the last round of recursive queries, by id.
@@ -91,6 +93,7 @@ impl StatementState {
             ctes: Default::default(),
             subqueries: Default::default(),
             is_fetched_in_parts: false,
+            only_locks: false,
             is_row_waiting: false,
             catalog_scans: None,
             work: Default::default(),

@@ -21,6 +21,7 @@ use sql::plan::{LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Scan};
 use txn::Read;
 
 use super::context::Monitor;
+use super::dml::changed::is_superseded;
 use super::project::Project;
 use super::recheck::{KeyOf, LockNewest, LockedTable, Purpose, is_by_key, is_rechecked};
 use super::scan::{self, lock_options};
@@ -157,17 +158,19 @@ impl Operator for LockRows<'_> {
             }
             let (input, rest, as_of) = match &mut self.stage {
                 Stage::Unopened => return Ok(None),
-                Stage::Direct(input) => {
+                Stage::Direct(input) => loop {
                     if cx.tx.txn.rules().rechecks_after_wait {
                         cx.state.rows_wanted = wanted;
                     }
                     let rows = input.next(cx).await;
                     cx.state.rows_wanted = u64::MAX;
-                    if let Ok(Some(rows)) = &rows {
-                        note_holds(rows, self.targets, cx)?;
+                    let Some(rows) = rows? else { return Ok(None) };
+                    let rows = hold(rows, self.targets, cx)?;
+                    if !rows.is_empty() {
+                        return Ok(Some(rows));
                     }
-                    return rows;
-                }
+                    cx.yield_point().await?;
+                },
                 Stage::Open { input, rest, as_of } => (input, rest, as_of),
             };
             loop {
@@ -192,8 +195,8 @@ impl Operator for LockRows<'_> {
                     }
                 };
                 *rest = later;
+                let locked = hold(locked, self.targets, cx)?;
                 if !locked.is_empty() {
-                    note_holds(&locked, self.targets, cx)?;
                     return Ok(Some(locked));
                 }
                 cx.yield_point().await?;
@@ -202,15 +205,23 @@ impl Operator for LockRows<'_> {
     }
 }
 
-/// Tells the transaction that the client relies on the locks of these rows.
-fn note_holds(rows: &Batch, targets: &[LockTarget], cx: &mut Cx<'_>) -> Result<()> {
+/// Tells the transaction that the client relies on the locks of these rows. Returns them without those that are
+/// [superseded](is_superseded).
+fn hold(rows: Batch, targets: &[LockTarget], cx: &mut Cx<'_>) -> Result<Batch> {
+    let may_skip = cx.state.only_locks && cx.tx.txn.has_writes();
+    let mut keep = vec![true; rows.len()];
     for target in targets {
         let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
-        let keys = rows.rows().filter_map(|row| row_key(row, target, layout.as_deref(), cx).transpose());
-        let keys = keys.collect::<Result<Vec<Key>>>()?;
+        let mut keys = Vec::with_capacity(rows.len());
+        for (row, keep) in rows.rows().zip(&mut keep) {
+            match row_key(row, target, layout.as_deref(), cx)? {
+                Some(key) if may_skip && is_superseded(&key, cx)? => *keep = false,
+                key => keys.extend(key),
+            }
+        }
         cx.tx.note_holds(&keys)?;
     }
-    Ok(())
+    Ok(retain(rows, keep))
 }
 
 /// The key of a row of a partition or child, from the OID of that table and a record of the primary key.

@@ -149,6 +149,9 @@ impl Running {
         }
         (cx.state.subqueries, cx.state.reruns) = Default::default();
         let query = self.query.clone();
+        let is_change = |plan: &sql::plan::Plan| plan.written_table().is_some();
+        cx.state.only_locks =
+            query.writes && !is_change(&query.root) && !query.nodes().into_iter().any(is_change);
         if query.writes && !query.ctes.is_empty() {
             cx.state.triggers.written = Some(Default::default());
             cx.state.triggers.with_gives_way = crate::dml::changed::gives_way(&query);

@@ -58,12 +58,18 @@ impl ReadAt {
     }
 }
 
+/// Whether the transaction has changed or deleted the row with this key since the statement began. As in PostgreSQL,
+/// FOR UPDATE leaves out such a row: a cursor would return a version that no longer exists.
+pub(crate) fn is_superseded(key: &Key, cx: &Cx<'_>) -> Result<bool> {
+    Ok(cx.tx.txn.is_written_after(key, ReadAt::statement(cx).0)?)
+}
+
 /// Whether a data-modifying WITH of the same statement has changed the row with this key.
 pub(super) fn is_own_change(key: &Key, cx: &Cx<'_>) -> Result<bool> {
     match &cx.state.triggers.written {
         None => Ok(false),
         Some(written) if cx.state.calls.wrote => Ok(written.contains(key)),
-        Some(_) => Ok(cx.tx.txn.is_written_after(key, ReadAt::statement(cx).0)?),
+        Some(_) => is_superseded(key, cx),
     }
 }
 

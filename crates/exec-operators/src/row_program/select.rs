@@ -11,6 +11,7 @@ use sql_eval::{EvalContext, Expr};
 
 use super::Layouts;
 use super::lookup::{Found, Lookup, needs_no_session, pick};
+use crate::dml::changed::is_superseded;
 use crate::project::project_row;
 use crate::scan::lock_options;
 use crate::{Cx, eval_rows};
@@ -110,6 +111,9 @@ impl Select {
         let (key, mut row) = match self.lookup.find(lock, cx).await? {
             Found::Declined => return Ok(None),
             Found::Nothing => return Ok(Some(Batch::new(0))),
+            Found::Row(key, _) if lock.is_some() && is_superseded(&key, cx)? => {
+                return Ok(Some(Batch::new(0)));
+            }
             Found::Row(key, row) => (key, row),
         };
         for exprs in &self.projections {

@@ -17,6 +17,9 @@ use super::{Interpreter, Value};
 
 /// How many rows a loop over a query reads at a time.
 const FETCH_ROWS: i64 = 50;
+/// PostgreSQL begins with so many, or reads single rows in a routine that may commit. That shows if the query locks
+/// rows, because a fetch skips those that earlier rounds have changed.
+const FIRST_LOCKED_ROWS: i64 = 10;
 
 /// A loop that is under way.
 struct Rounds<'l> {
@@ -56,13 +59,18 @@ impl Interpreter<'_, '_> {
                 let ready = self.query(query).await?;
                 let name = self.frame.new_cursor_name()?;
                 self.open_cursor(&name, &ready, Some(false)).await?;
-                self.over_cursor(rounds, targets, &name, FETCH_ROWS).await
+                let sizes = match ready.planned.is_locking_select() {
+                    false => (FETCH_ROWS, FETCH_ROWS),
+                    true if self.frame.may_commit() => (1, 1),
+                    true => (FIRST_LOCKED_ROWS, FETCH_ROWS),
+                };
+                self.over_cursor(rounds, targets, &name, sizes).await
             }
             Iteration::Cursor { record, cursor, args } => {
                 let before = self.variables[*cursor].clone();
                 let name = self.open_bound(*cursor, args).await?;
                 // The body can use the cursor too, so it must stand on the current row.
-                let flow = self.over_cursor(rounds, &Targets::Record(*record), &name, 1).await?;
+                let flow = self.over_cursor(rounds, &Targets::Record(*record), &name, (1, 1)).await?;
                 if before.datum.is_null() {
                     self.variables[*cursor] = before;
                 }
@@ -155,16 +163,16 @@ impl Interpreter<'_, '_> {
         }
     }
 
-    /// Runs the body for each row of a cursor, and closes the cursor.
+    /// Runs the body for each row of a cursor, and closes the cursor. `sizes`: the rows of the first fetch, and of the others.
     async fn over_cursor(
         &mut self,
         rounds: &mut Rounds<'_>,
         targets: &Targets,
         name: &str,
-        rows: i64,
+        sizes: (i64, i64),
     ) -> Result<Flow> {
         self.loop_cursors.push(name.to_owned());
-        let flow = self.over_rows(rounds, targets, name, rows).await;
+        let flow = self.over_rows(rounds, targets, name, sizes).await;
         self.loop_cursors.pop();
         if self.frame.has_cursor(name) {
             self.frame.close_cursor(name)?;
@@ -177,11 +185,12 @@ impl Interpreter<'_, '_> {
         rounds: &mut Rounds<'_>,
         targets: &Targets,
         name: &str,
-        rows: i64,
+        (first_rows, later_rows): (i64, i64),
     ) -> Result<Flow> {
         let (mut found, mut left, mut is_last) = (false, None, false);
         rounds.ahead = self.frame.begin_rounds();
         while left.is_none() && !is_last {
+            let rows = if found { later_rows } else { first_rows };
             let outcome = self.fetch_rows(name, FetchDirection::Forward(Some(rows)), false).await?;
             let columns = Columns::of(outcome.columns.as_deref().map_or(&[], Vec::as_slice));
             if !found && outcome.rows.is_empty() {

@@ -96,6 +96,11 @@ impl PlannedStatement {
         self.is_pinned
     }
 
+    /// Whether it is a SELECT that locks or changes rows.
+    pub fn is_locking_select(&self) -> bool {
+        self.kind == StatementKind::Select && self.bound.query.as_ref().is_some_and(|query| query.writes)
+    }
+
     /// Its columns, unless it returns no rows.
     pub fn columns(&self) -> Option<&[Field]> {
         self.bound.fields.as_ref().map(|fields| fields.as_slice())
@@ -246,6 +251,11 @@ impl<'a> Frame<'a> {
                 && self.session.still_holds(&planned.bound, versions))
             && !matches!(planned.kind, StatementKind::Fetch | StatementKind::Ddl(_))
             && (versions.local == 0 || self.session.tx.as_ref().is_some_and(|tx| tx.txn.id() == planned.txn))
+    }
+
+    /// Whether it was called so that it can end the transaction.
+    pub fn may_commit(&self) -> bool {
+        self.session.nesting.may_commit
     }
 
     /// It changes with each setting.

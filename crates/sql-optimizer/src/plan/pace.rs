@@ -73,6 +73,10 @@ impl Pacer<'_> {
         plan.pace = pace;
         let observes = match &plan.kind {
             PlanKind::Apply { inner, .. } if inner.subtree().into_iter().any(sees_effects) => true,
+            // It skips the rows that a routine has changed so far.
+            PlanKind::LockRows { input, .. } => {
+                input.subtree().into_iter().flat_map(exprs).any(Expr::may_write)
+            }
             _ => sees_effects(plan),
         };
         for (input, reading) in inputs(plan) {
