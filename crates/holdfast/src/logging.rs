@@ -1,6 +1,7 @@
 //! The log of a node, its filter, and `holdfast node log-level`, which changes the filter of a running node.
 
 mod one_line;
+mod raft_errors;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -12,6 +13,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
 
 use self::one_line::OneLine;
+use self::raft_errors::RaftErrors;
 use crate::options::{NodeOptions, WrongOption};
 
 /// openraft logs every step of its core at INFO.
@@ -47,7 +49,7 @@ pub fn to_stderr(json: bool) -> Arc<dyn LogFilter> {
     let at_start = given.unwrap_or_else(|| DEFAULT_FILTER.to_owned());
     let (filter, handle) = reload::Layer::new(EnvFilter::new(&at_start));
     let (registry, output) = (
-        tracing_subscriber::registry().with(filter),
+        tracing_subscriber::registry().with(filter).with(RaftErrors),
         fmt::layer().with_writer(|| OneLine(std::io::stderr())),
     );
     if json {

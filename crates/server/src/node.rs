@@ -385,6 +385,6 @@ async fn end_sessions(
     // A client that does not read its socket cannot receive the error.
     sessions.cut.cancel();
     if tokio::time::timeout(END_TIMEOUT, sessions.tasks.wait()).await.is_err() {
-        tracing::error!(sessions = sessions.tasks.len(), "some sessions did not end; the node stops anyway");
+        tracing::warn!(sessions = sessions.tasks.len(), "some sessions did not end; the node stops anyway");
     }
 }

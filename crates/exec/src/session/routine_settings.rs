@@ -93,7 +93,7 @@ impl SavedSettings {
                 continue;
             }
             if let Err(error) = shared.set(&name, value.as_deref(), true) {
-                tracing::error!(name, %error, "a setting rejects the value that it had before a routine");
+                tracing::warn!(name, %error, "a setting rejects the value that it had before a routine");
             }
         }
         if let Some(identity) = self.identity.filter(|before| !Arc::ptr_eq(before, &shared.identity())) {
