@@ -10,6 +10,7 @@ use exec_state::table_locks::{Fence, Mode, Wait};
 use sql::Statement;
 use table_locks::stops_writers;
 
+use super::detach::detaches_concurrently;
 use crate::session::portal::Bound;
 use crate::session::{Block, Session};
 
@@ -38,7 +39,13 @@ impl Session {
         if may_choose {
             self.judge_commutation(statement, &locks)?;
         }
-        if may_choose && self.choose_way(statement, &locks).await? {
+        let is_online = may_choose && self.choose_way(statement, &locks).await?;
+        // Locks that begin suspended hold up nobody either.
+        let suspends = is_online && self.parts()?.0.effects.online.may_suspend;
+        if may_choose && !suspends && detaches_concurrently(statement) {
+            Box::pin(self.lock_detached(&locks)).await?;
+        }
+        if is_online {
             self.lock_online(statement, &mut locks).await?;
         } else if !locks.is_empty() {
             if may_choose && self.parts()?.0.effects.online.may_suspend_later {

@@ -12,6 +12,7 @@ use proto::BoxFuture;
 use sql::statement::{CopyWhat, Discard, ExplainFormat};
 use sql::{Statement, StatementKind};
 
+use crate::session::locks::detach::detaches_concurrently;
 use crate::session::output::Output;
 use crate::session::portal::{Bound, Portal, Prepared, Progress};
 use crate::session::portal_rows::{PortalRows, Tag};
@@ -312,19 +313,7 @@ impl Session {
             Statement::Vacuum { .. } => Some("VACUUM"),
             Statement::Reindex(reindex) => reindex.outside_block(),
             Statement::Cluster(None) => Some("CLUSTER"),
-            Statement::AlterTable(alter)
-                if alter.actions.iter().any(|action| {
-                    matches!(
-                        action,
-                        sql::statement::AlterAction::Inheritance(sql::statement::InheritanceChange::Detach {
-                            concurrently: true,
-                            ..
-                        })
-                    )
-                }) =>
-            {
-                Some("ALTER TABLE ... DETACH CONCURRENTLY")
-            }
+            _ if detaches_concurrently(statement) => Some("ALTER TABLE ... DETACH CONCURRENTLY"),
             Statement::CreateIndex(create) if create.concurrently => Some("CREATE INDEX CONCURRENTLY"),
             Statement::Drop(drop)
                 if drop.objects.iter().any(|o| matches!(o, sql::statement::DropObject::Database { .. })) =>
