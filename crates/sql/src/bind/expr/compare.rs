@@ -77,7 +77,7 @@ impl Binder<'_> {
         for item in items {
             if matches!(item.kind, ExprKind::Star(_) | ExprKind::FieldStar(_))
                 && self.semantics != datum::semantics::Semantics::Legacy
-                && let Expr::Row(fields, _) = self.row_constructor(std::slice::from_ref(item))?
+                && let Expr::Row(fields, _) = self.row_of_fields(item)?
             {
                 out.extend(fields.into_iter().map(|field| (field, item.pos)));
             } else {
@@ -85,6 +85,14 @@ impl Binder<'_> {
             }
         }
         Ok(out)
+    }
+
+    /// `ROW(t.*)`. In the WHEN of a trigger too it has the fields, although OLD and NEW are single values there.
+    fn row_of_fields(&mut self, star: &ast::Expr) -> Result<Expr> {
+        let whole_rows = std::mem::take(&mut self.routine.whole_rows);
+        let row = self.row_constructor(std::slice::from_ref(star));
+        self.routine.whole_rows = whole_rows;
+        row
     }
 
     /// `(a, b) < (c, d)`, field by field.
