@@ -2,6 +2,7 @@
 
 use base::{NodeId, Timestamp};
 use catalog::DescriptorId;
+use catalog::access::ClientRoles;
 use serde::{Deserialize, Serialize};
 
 /// What a feed sends.
@@ -14,6 +15,9 @@ pub(crate) struct Spec {
     pub marker_topic: Option<String>,
     /// The id and the name of the role that has created it.
     pub role: (u32, String),
+    /// The roles of that session. They are not stored: a job runs only for a superuser.
+    #[serde(skip)]
+    pub client: Option<ClientRoles>,
     /// Whether privileges were checked for that session.
     pub is_enforced: bool,
     /// The version of the catalog at that time.
@@ -100,6 +104,7 @@ mod tests {
             targets: vec![Target { id: 7, full_name: "n".into(), topic: "t".into() }],
             marker_topic: None,
             role: (10, "r".into()),
+            client: None,
             is_enforced: true,
             catalog_version: 2,
             start: Timestamp::new(8, 1),

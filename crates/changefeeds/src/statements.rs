@@ -138,6 +138,7 @@ impl Service {
             targets,
             marker_topic: options.transaction_markers.then(|| topic(MARKERS)),
             role: (role.id.0, role.name.clone()),
+            client: Some(request.rights.client),
             is_enforced: request.rights.enforced,
             catalog_version: present.version,
             start,

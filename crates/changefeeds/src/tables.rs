@@ -109,11 +109,13 @@ pub(crate) fn check_keys(spec: &Spec, catalog: &Snapshot) -> Result<()> {
     Ok(())
 }
 
-/// F6: checks that the feed's role may read, by the catalog of the present, the rows of an earlier one.
+/// F6: checks that the feed's role may read the rows of an earlier catalog, both by that one and by the present one.
 pub(crate) fn check_privileges(spec: &Spec, present: &Arc<Snapshot>, read: &Arc<Snapshot>) -> Result<()> {
     let role = (DescriptorId(spec.role.0), spec.role.1.as_str());
     let rights =
         Rights::new(present.clone(), Some(read.clone()), DescriptorId(spec.database), role, spec.is_enforced);
+    let client = spec.client.unwrap_or(rights.client);
+    let rights = rights.of_client(client);
     let (user, denied) =
         (&rights.user, |message: String| Error::new(sqlstate::INSUFFICIENT_PRIVILEGE, message));
     if spec.kind != SinkKind::Client && !user.unrestricted {
@@ -126,12 +128,11 @@ pub(crate) fn check_privileges(spec: &Spec, present: &Arc<Snapshot>, read: &Arc<
         let (Some(table), Some(object)) = (read.table_by_id(id), rights.object(id)) else { continue };
         let columns: Vec<ColumnId> = table.columns.iter().filter(|it| !it.hidden).map(|it| it.id).collect();
         // As for AS OF SYSTEM TIME: a privilege of today says nothing about columns that were dropped before.
-        let shows_more = read.version < spec.catalog_version
-            && !user.has_role(object.owner)
-            && rights.was_different(id, columns.iter());
+        let shows_more = read.version < spec.catalog_version && rights.hides_past(id, columns.iter());
         if shows_more || !rights.has_on_columns(user, &object, Privileges::SELECT, &columns) {
-            return Err(object.denied());
+            return Err(rights.denied(&object));
         }
+        rights.require(table.schema, Privileges::USAGE)?;
         if rights.policies(user, id).is_some() {
             let message = format!(
                 "changefeed would be affected by row-level security policy for table \"{}\"",

@@ -102,7 +102,22 @@ impl Inquiry<'_> {
     }
 
     /// `pg_has_role([role,] group, privileges)`. Memberships are facts, also where privileges are not checked.
+    ///
+    /// # Errors
+    /// 42501 in a read of the past if the answer was another one then. Policies and views decide by it, so either answer
+    /// could show too much.
     pub fn has_role(&self, args: &[Datum]) -> Result<Datum> {
+        let now = self.has_role_now(args)?;
+        if let Some(rights) = self.rights.earlier()
+            && (Inquiry { catalog: self.catalog, rights }).has_role_now(args)?.as_bool() != now.as_bool()
+        {
+            let message = "permission denied to read the past: a membership that it asks for has changed";
+            return Err(Error::new(sqlstate::INSUFFICIENT_PRIVILEGE, message));
+        }
+        Ok(now)
+    }
+
+    fn has_role_now(&self, args: &[Datum]) -> Result<Datum> {
         let (role, group, list) = match args {
             [role, group, list] => (self.role(role)?, self.role(group)?, list),
             [group, list] => (self.rights.user.role.id, self.role(group)?, list),

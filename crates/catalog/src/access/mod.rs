@@ -8,10 +8,12 @@
 
 mod acl;
 mod object;
+mod past;
 mod rights;
 
 pub use acl::{Acl, AclItem, PUBLIC, Privileges};
 pub use object::{Object, ObjectKind};
+pub use past::ClientRoles;
 pub use rights::{Authority, Rights};
 
 use crate::{ColumnId, DescriptorId};

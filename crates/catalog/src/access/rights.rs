@@ -5,8 +5,9 @@ use std::sync::Arc;
 use datum::Result;
 
 use super::object::OPERATOR_FUNCTIONS;
-use super::{Access, Object, ObjectKind, PUBLIC, Policy, Privileges};
-use crate::{ColumnId, DescriptorId, RoleDescriptor, SECURITY_BARRIER, SECURITY_INVOKER, Snapshot, system};
+use super::past::Past;
+use super::{Access, ClientRoles, Object, ObjectKind, PUBLIC, Policy, Privileges};
+use crate::{ColumnId, DescriptorId, RoleDescriptor, Snapshot, system};
 
 impl Snapshot {
     /// A role, and all roles that it is a member of. `inherited`: only those whose privileges it has without SET ROLE.
@@ -61,17 +62,21 @@ impl Authority {
 pub struct Rights {
     /// The current user.
     pub user: Authority,
+    /// The roles that the client has chosen.
+    pub client: ClientRoles,
     /// Whether privileges are checked.
     pub enforced: bool,
     /// The statement reads AS OF SYSTEM TIME.
     pub is_as_of: bool,
     /// FORCE ROW LEVEL SECURITY does not apply.
-    is_unforced: bool,
-    database: DescriptorId,
-    /// The catalog that decides. A statement that reads the past has the privileges of the present.
-    present: Arc<Snapshot>,
+    pub(super) is_unforced: bool,
+    pub(super) database: DescriptorId,
+    /// The catalog that decides.
+    pub(super) present: Arc<Snapshot>,
     /// The catalog that the statement reads. It decides about objects that have been dropped since.
-    read: Arc<Snapshot>,
+    pub(super) read: Arc<Snapshot>,
+    /// A statement that reads the past also needs the rights of that time.
+    pub(super) past: Option<Arc<Past>>,
 }
 
 impl Rights {
@@ -86,7 +91,9 @@ impl Rights {
     ) -> Rights {
         let user = authority(&present, database, user, enforced);
         let (is_as_of, read) = (past.is_some(), past.unwrap_or_else(|| present.clone()));
-        Rights { user, enforced, is_as_of, is_unforced: false, database, present, read }
+        let client = ClientRoles { session: user.role.id, role: user.role.id };
+        Rights { user, client, enforced, is_as_of, is_unforced: false, database, present, read, past: None }
+            .of_client(client)
     }
 
     /// The same rights. With `is_unforced`, an owner sees all rows of its tables in spite of FORCE ROW LEVEL SECURITY.
@@ -141,23 +148,6 @@ impl Rights {
         if was_dropped { &self.read } else { &self.present }
     }
 
-    /// For a read of the past: whether a relation has been dropped since, has lost one of these columns, or is a view
-    /// with another definition now.
-    pub fn was_different<'c>(
-        &self,
-        id: DescriptorId,
-        mut columns: impl Iterator<Item = &'c ColumnId>,
-    ) -> bool {
-        let Some(then) = self.read.table_by_id(id).filter(|_| self.is_as_of) else { return false };
-        self.present.table_by_id(id).is_none_or(|now| {
-            let is_same = |option| now.is_on(option) == then.is_on(option);
-            now.kind != then.kind
-                || !is_same(SECURITY_INVOKER)
-                || !is_same(SECURITY_BARRIER)
-                || columns.any(|column| now.column_ordinal(*column).is_none())
-        })
-    }
-
     /// What has been set for an object.
     pub fn access(&self, id: DescriptorId) -> Option<&Access> {
         self.deciding(id).access(id)
@@ -165,6 +155,10 @@ impl Rights {
 
     /// The privileges of a role on an object, and those that it may grant. Not those on single columns.
     pub fn privileges(&self, who: &Authority, object: &Object<'_>) -> (Privileges, Privileges) {
+        self.now_and_then(who, object, |rights, who, object| rights.present_privileges(who, object))
+    }
+
+    fn present_privileges(&self, who: &Authority, object: &Object<'_>) -> (Privileges, Privileges) {
         let maintain = if object.kind == ObjectKind::Table { Privileges::MAINTAIN } else { Privileges::NONE };
         let all = object.kind.privileges() | maintain;
         if who.unrestricted {
@@ -193,10 +187,12 @@ impl Rights {
         table: &Object<'_>,
         column: Option<ColumnId>,
     ) -> (Privileges, Privileges) {
-        let columns = self.access(table.id).into_iter().flat_map(|access| &access.columns);
-        let acls = columns.filter(|(id, _)| column.is_none_or(|column| column == *id));
-        let add = |(held, grantable), more: (Privileges, Privileges)| (held | more.0, grantable | more.1);
-        acls.map(|(_, acl)| acl.of(&who.roles)).fold(self.privileges(who, table), add)
+        self.now_and_then(who, table, |rights, who, table| {
+            let columns = rights.access(table.id).into_iter().flat_map(|access| &access.columns);
+            let acls = columns.filter(|(id, _)| column.is_none_or(|column| column == *id));
+            let add = |(held, grantable), more: (Privileges, Privileges)| (held | more.0, grantable | more.1);
+            acls.map(|(_, acl)| acl.of(&who.roles)).fold(rights.present_privileges(who, table), add)
+        })
     }
 
     /// Whether a role has a privilege on all of these columns. If there are none, one column is enough.
@@ -221,7 +217,7 @@ impl Rights {
             return Ok(());
         }
         match self.object(id) {
-            Some(object) if !self.privileges(&self.user, &object).0.has_any(any) => Err(object.denied()),
+            Some(object) if !self.privileges(&self.user, &object).0.has_any(any) => Err(self.denied(&object)),
             _ => Ok(()),
         }
     }
@@ -263,7 +259,7 @@ impl Rights {
     pub fn require_owner(&self, id: DescriptorId) -> Result<()> {
         match self.object(id) {
             Some(object) if !self.user.has_role(object.owner) => Err(object.not_owned()),
-            _ => Ok(()),
+            _ => self.earlier().map_or(Ok(()), |then| then.require_owner(id)),
         }
     }
 
@@ -275,13 +271,36 @@ impl Rights {
         self.require(id, Privileges::MAINTAIN).or_else(|_| self.require_owner(id))
     }
 
-    /// The policies of a table that apply to a role; `None` if it sees all rows.
-    pub fn policies(&self, who: &Authority, table: DescriptorId) -> Option<Vec<&Policy>> {
+    /// Whether a table has row-level security, or had it at the time that the statement reads.
+    pub fn has_row_security(&self, table: DescriptorId) -> bool {
+        self.access(table).is_some_and(|access| access.row_security)
+            || self.earlier().is_some_and(|then| then.has_row_security(table))
+    }
+
+    /// The sets of policies that a row must pass for a role: that of the present, and that of the time that the statement
+    /// reads. `None` if the role sees all rows.
+    pub fn policies(&self, who: &Authority, table: DescriptorId) -> Option<Vec<Vec<&Policy>>> {
+        let now = self.present_policies(who, table, self.is_unforced);
+        let earlier = self
+            .past
+            .as_deref()
+            .and_then(|past| past.then.present_policies(&past.authority(who), table, self.is_unforced));
+        let mut sets: Vec<Vec<&Policy>> = now.into_iter().chain(earlier).collect();
+        sets.dedup();
+        (!sets.is_empty()).then_some(sets)
+    }
+
+    fn present_policies(
+        &self,
+        who: &Authority,
+        table: DescriptorId,
+        is_unforced: bool,
+    ) -> Option<Vec<&Policy>> {
         let access = self.access(table).filter(|access| access.row_security)?;
         // Programs for the first release could enable row security, but not create policies.
         let is_idle = !self.enforced && access.policies.is_empty();
         let is_owner = self.object(table).is_some_and(|table| who.roles.contains(&table.owner));
-        let is_forced = access.force_row_security && !self.is_unforced;
+        let is_forced = access.force_row_security && !is_unforced;
         if is_idle || who.role.superuser || who.role.bypass_rls || is_owner && !is_forced {
             return None;
         }

@@ -70,7 +70,7 @@ impl StatementSession {
 
 impl SessionShared {
     /// The role that the client has chosen, also while code runs as its owner.
-    pub(crate) fn outer_role(&self) -> DescriptorId {
+    pub fn outer_role(&self) -> DescriptorId {
         match self.role_scopes.fixed_roles.load(Ordering::Relaxed) {
             0 => self.identity().current().id,
             _ => DescriptorId(self.role_scopes.outer_role.load(Ordering::Relaxed)),

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use catalog::access::Privileges;
 use catalog::{DescriptorId, Language, RoutineDescriptor};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
@@ -168,7 +167,7 @@ pub(crate) fn invocation(
         return Err(Error::internal("a call of a user function has no header"));
     };
     let routine = find(session, DescriptorId(*id))?;
-    session.rights.require(routine.id, Privileges::EXECUTE)?;
+    session.rights.require_routine(&routine)?;
     if routine.returns.is_trigger() {
         let message = "trigger functions can only be called as triggers";
         return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));

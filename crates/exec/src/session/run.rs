@@ -12,7 +12,7 @@ use std::task::Poll;
 use base::interrupt::{Interrupt, Watch};
 use base::{Timestamp, trace};
 use catalog::SessionCatalog;
-use catalog::access::Rights;
+use catalog::access::{ClientRoles, Rights};
 use catalog::layout::TABLE_PREFIX;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
@@ -607,7 +607,7 @@ impl Session {
         }
     }
 
-    /// Before a transaction that reads the past: it has the privileges of the present.
+    /// Before a transaction that reads the past: it needs the privileges of the present too.
     pub(super) async fn follow_privileges(&mut self) {
         if self.shared.change_settings(|settings| settings.cached().enforce_privileges)
             && let Some(reading) = self.node.follow_catalog()
@@ -640,7 +640,8 @@ impl Session {
         let (fast, identity) = self.shared.change_settings(|s| (s.cached().clone(), s.identity().clone()));
         let (user, database) = (identity.current(), self.shared.database);
         let rights = Rights::new(present, past, database, (user.id, &user.name), fast.enforce_privileges);
-        let rights = Arc::new(rights.unforced(self.is_unforced));
+        let client = ClientRoles { session: identity.session.id, role: self.shared.outer_role() };
+        let rights = Arc::new(rights.of_client(client).unforced(self.is_unforced));
         let name = &rights.user.role.name;
         let catalog =
             SessionCatalog::new(snapshot, database, name, &fast.search_path, self.shared.temporary());

@@ -29,7 +29,7 @@ async fn a_write_cannot_commit_after_its_privilege_is_gone() {
 }
 
 #[tokio::test]
-async fn a_read_of_the_past_has_the_privileges_of_the_present() {
+async fn a_read_of_the_past_needs_the_privileges_of_the_present() {
     let (world, mut root, mut ann) = secure("GRANT SELECT ON t TO ann").await;
     let past = "SELECT count(*) FROM t AS OF SYSTEM TIME '-5s'";
     world.advance(Duration::from_secs(10));

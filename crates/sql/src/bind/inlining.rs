@@ -14,7 +14,6 @@ mod set;
 
 use std::sync::Arc;
 
-use catalog::access::Privileges;
 use catalog::{DescriptorId, IndexKeyKind, Language, RoutineDescriptor, RoutineKind};
 use datum::semantics::Semantics;
 use datum::{ColumnType, Type};
@@ -107,10 +106,7 @@ impl Binder<'_> {
             && routine::semantics(&header) == Semantics::Current
             // A call checks its result against the domain.
             && function.returns.declared().is_none_or(|ty| ty.named_domain().is_none());
-        let may_run = self
-            .catalog
-            .rights()
-            .is_none_or(|rights| rights.require(function.id, Privileges::EXECUTE).is_ok());
+        let may_run = self.catalog.rights().is_none_or(|rights| rights.require_routine(&function).is_ok());
         let name = stored_routine_name(function.id);
         if !is_plain
             || !may_run

@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use catalog::access::{Policy, Privileges};
+use catalog::access::{Policy, Privileges, Rights};
 use catalog::{DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::volatility::Volatility;
@@ -48,7 +48,8 @@ static REFUSE: Function = Function {
 /// The policies of a table that apply to the role that uses it.
 pub(super) struct Policies {
     table: Arc<TableDescriptor>,
-    all: Vec<Policy>,
+    /// A row must pass each set. A read of the past can have two.
+    sets: Vec<Vec<Policy>>,
     /// See [`Binder::view_owner`].
     role: Option<DescriptorId>,
 }
@@ -78,6 +79,35 @@ pub(super) fn refusal(message: Expr) -> Expr {
     Expr::Call { function: &REFUSE, args: vec![message], ty: Type::Bool }
 }
 
+/// The error for a read of the past to which the policies of a table cannot be applied.
+fn refused_past(table: &TableDescriptor, detail: &str) -> Error {
+    let message = format!("row-level security forbids a read of the past of table \"{}\"", table.name);
+    Error::new(sqlstate::INSUFFICIENT_PRIVILEGE, message).detail(detail)
+}
+
+/// In a read of the past, the functions of a policy are those of that time, and read its rows. Fails if the condition may
+/// have another result now for that reason.
+fn check_past_calls(condition: &Expr, table: &TableDescriptor, rights: &Rights) -> Result<()> {
+    let mut called = Vec::new();
+    condition.walk(&mut |part| {
+        if let Expr::Call { function, args, .. } = part
+            && function.name == sql_eval::routine::NAME
+        {
+            called.extend(sql_eval::routine::parts(args).map(|(id, ..)| DescriptorId(id)));
+        }
+    });
+    if called.iter().any(|id| rights.runs_changed_routine(*id)) {
+        return Err(refused_past(table, "A function of a policy has changed since that time."));
+    }
+    if called.iter().any(|id| rights.may_read_tables(*id)) {
+        let name = &table.name;
+        let what =
+            format!("a read of the past of table \"{name}\", whose policy reads a table in a function,");
+        return Err(Error::unsupported(what));
+    }
+    Ok(())
+}
+
 impl Binder<'_> {
     /// The policies of a table for the owner of a view, or for the current user; `None` if it sees all rows.
     pub(super) fn policies(
@@ -87,10 +117,10 @@ impl Binder<'_> {
     ) -> Result<Option<Policies>> {
         // The text of a view or policy is bound without running it.
         let rights = self.catalog.rights().filter(|_| self.mentions.is_none());
-        let Some(rights) = rights.filter(|rights| rights.access(table.id).is_some()) else { return Ok(None) };
+        let Some(rights) = rights.filter(|rights| rights.has_row_security(table.id)) else { return Ok(None) };
         let owner = role.map(|role| rights.of(role));
         let who = owner.as_ref().unwrap_or(&rights.user);
-        let Some(all) = rights.policies(who, table.id) else { return Ok(None) };
+        let Some(sets) = rights.policies(who, table.id) else { return Ok(None) };
         if self.ctx.session.setting("row_security").as_deref() == Some("off") {
             let message =
                 format!("query would be affected by row-level security policy for table \"{}\"", table.name);
@@ -100,7 +130,12 @@ impl Binder<'_> {
                 false => error,
             });
         }
-        Ok(Some(Policies { table: table.clone(), all: all.into_iter().cloned().collect(), role }))
+        if rights.was_renamed() {
+            // A condition on current_user would find the rows of the role that had this name.
+            return Err(refused_past(table, "The role had another name at that time."));
+        }
+        let sets = sets.into_iter().map(|set| set.into_iter().cloned().collect()).collect();
+        Ok(Some(Policies { table: table.clone(), sets, role }))
     }
 
     /// Hides the rows that the policies of a command do not allow, in the scan of `rel` that begins with this column.
@@ -193,7 +228,7 @@ impl Binder<'_> {
         ids.iter().map(|id| self.column(*id)).collect()
     }
 
-    /// What a row must meet: one of the permissive policies, then each restrictive one, with its name.
+    /// What a row must meet in each set: one of the permissive policies, then each restrictive one, with its name.
     fn conditions(
         &mut self,
         policies: &Policies,
@@ -202,19 +237,24 @@ impl Binder<'_> {
         row: &[Expr],
         subqueries: &mut Vec<PendingSubquery>,
     ) -> Result<Vec<(Option<String>, Expr)>> {
-        let (mut any, mut all) = (Vec::new(), Vec::new());
-        for policy in policies.all.iter().filter(|policy| policy.command.is_none_or(|own| own == command)) {
-            let Some(text) = policy.check.as_ref().filter(|_| is_new).or(policy.using.as_ref()) else {
-                continue;
-            };
-            let condition = self.condition(policies, text, row, subqueries).map_err(without_position)?;
-            match policy.permissive {
-                true => any.push(condition),
-                false => all.push((Some(policy.name.clone()), condition)),
+        let mut conditions = Vec::new();
+        for set in &policies.sets {
+            let (mut any, mut all) = (Vec::new(), Vec::new());
+            for policy in set.iter().filter(|policy| policy.command.is_none_or(|own| own == command)) {
+                let Some(text) = policy.check.as_ref().filter(|_| is_new).or(policy.using.as_ref()) else {
+                    continue;
+                };
+                let condition = self.condition(policies, text, row, subqueries).map_err(without_position)?;
+                match policy.permissive {
+                    true => any.push(condition),
+                    false => all.push((Some(policy.name.clone()), condition)),
+                }
             }
+            let permitted =
+                if any.len() > 1 { Expr::Or(any) } else { any.pop().unwrap_or(Expr::bool(false)) };
+            conditions.extend(std::iter::once((None, permitted)).chain(all));
         }
-        let permitted = if any.len() > 1 { Expr::Or(any) } else { any.pop().unwrap_or(Expr::bool(false)) };
-        Ok(std::iter::once((None, permitted)).chain(all).collect())
+        Ok(conditions)
     }
 
     fn condition(
@@ -246,6 +286,9 @@ impl Binder<'_> {
         self.policies.tables.pop();
         (self.path, self.policies.view_owner) = outer;
         let OverRow { first, condition, subqueries: own } = bound?;
+        if let Some(rights) = self.catalog.rights().filter(|rights| rights.is_as_of) {
+            check_past_calls(&condition, table, rights)?;
+        }
         let replaced =
             |expr: &Expr| expr.replace_columns(&|id| row.get(id.checked_sub(first)? as usize).cloned());
         for PendingSubquery { inner, kind } in own {

@@ -82,15 +82,15 @@ impl TableUse {
     pub fn check(&self, rights: &Rights) -> Result<()> {
         let owner = self.role.map(|role| rights.of(role));
         let who = owner.as_ref().unwrap_or(&rights.user);
-        let Some(table) = rights.object(self.table).filter(|_| !who.unrestricted) else { return Ok(()) };
+        let is_checked = !who.unrestricted || rights.earlier().is_some();
+        let Some(table) = rights.object(self.table).filter(|_| is_checked) else { return Ok(()) };
         let has = |(needed, columns): &(_, Vec<_>)| rights.has_on_columns(who, &table, *needed, columns);
         let is_allowed = rights.privileges(who, &table).0.has(self.whole) && self.on_columns.iter().all(has);
         let columns = self.on_columns.iter().flat_map(|(_, columns)| columns);
-        // A privilege of today says nothing about what the relation showed earlier.
-        if is_allowed && (who.has_role(table.owner) || !rights.was_different(self.table, columns)) {
+        if is_allowed && !rights.hides_past(self.table, columns) {
             Ok(())
         } else {
-            Err(table.denied())
+            Err(rights.denied(&table))
         }
     }
 }

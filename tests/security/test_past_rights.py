@@ -1,0 +1,126 @@
+"""A read of the past needs the right to read those rows both then and now, in each form."""
+
+import contextlib
+import string
+import uuid
+
+import psycopg
+import pytest
+
+SETUP = """
+    CREATE ROLE $me; CREATE ROLE $team; CREATE SCHEMA $app; SET search_path = $app;
+    GRANT USAGE, CREATE ON SCHEMA $app TO PUBLIC;
+    CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'one'), (2, 'two')"""
+READS = "GRANT SELECT ON t TO $me"
+SECURED = f"{READS}; ALTER TABLE t ENABLE ROW LEVEL SECURITY"
+VIEW = "CREATE VIEW w AS SELECT v FROM t"
+DEFINER = "CREATE FUNCTION f() RETURNS text LANGUAGE sql SECURITY DEFINER AS 'SELECT min(v) FROM $app.t'"
+MENDED = "CREATE OR REPLACE FUNCTION f() RETURNS text LANGUAGE sql SECURITY DEFINER AS 'SELECT NULL'"
+ROWS = "SELECT v FROM t"
+BOTH = ["one", "two"]
+
+# What held at the time of the read, what has changed since, the query, and its values or its SQLSTATE.
+CASES = {
+    "kept": (READS, "", ROWS, BOTH),
+    "granted": ("", READS, ROWS, "42501"),
+    "revoked": (READS, "REVOKE ALL ON t FROM $me", ROWS, "42501"),
+    "new column": ("GRANT SELECT (id) ON t TO $me", READS, ROWS, "42501"),
+    "column, then table": ("GRANT SELECT (v) ON t TO $me", f"REVOKE ALL ON t FROM $me; {READS}", ROWS, BOTH),
+    "new owner": ("", "ALTER TABLE t OWNER TO $me", ROWS, "42501"),
+    "new member": ("GRANT SELECT ON t TO $team", "GRANT $team TO $me", ROWS, "42501"),
+    "reads all data": ("", "GRANT pg_read_all_data TO $me", ROWS, "42501"),
+    "new role": ("DROP ROLE $me; GRANT SELECT ON t TO PUBLIC", "CREATE ROLE $me", ROWS, "42501"),
+    "new superuser": ("", "ALTER ROLE $me SUPERUSER", ROWS, BOTH),
+    "set role": ("GRANT SELECT ON t TO $team; GRANT $team TO $me", "", f"SET ROLE $team; {ROWS}", BOTH),
+    "set new role": ("GRANT SELECT ON t TO $team", "GRANT $team TO $me", f"SET ROLE $team; {ROWS}", "42501"),
+    "closed schema": (f"{READS}; REVOKE USAGE ON SCHEMA $app FROM PUBLIC", "GRANT USAGE ON SCHEMA $app TO $me", "SELECT v FROM $app.t", "42501"),
+    "wider policy": (f"{SECURED}; CREATE POLICY p ON t USING (id = 1)", "ALTER POLICY p ON t USING (true)", ROWS, ["one"]),
+    "other policy": (f"{SECURED}; CREATE POLICY p ON t USING (id = 1)", "ALTER POLICY p ON t USING (id = 2)", ROWS, []),
+    "no more policies": (SECURED, "ALTER TABLE t DISABLE ROW LEVEL SECURITY", ROWS, []),
+    "bypass": (SECURED, "ALTER ROLE $me BYPASSRLS", ROWS, []),
+    "policy on membership": (f"{SECURED}; CREATE POLICY p ON t USING (pg_has_role('$team', 'member'))", "GRANT $team TO $me", ROWS, "42501"),
+    "policy with function": (f"{SECURED}; CREATE FUNCTION g(n int) RETURNS bool RETURN n = 1; CREATE POLICY p ON t USING (g(id))", "", ROWS, ["one"]),
+    "mended policy function": (f"{SECURED}; CREATE FUNCTION g() RETURNS bool RETURN true; CREATE POLICY p ON t USING (g())",
+                               "CREATE OR REPLACE FUNCTION g() RETURNS bool RETURN false", ROWS, "42501"),
+    "policy that reads": (f"{SECURED}; {DEFINER}; CREATE POLICY p ON t USING (v = f())", "", ROWS, "0A000"),
+    "view": (f"{VIEW}; GRANT SELECT ON w TO $me", "", "SELECT v FROM w", BOTH),
+    "granted view": (VIEW, "GRANT SELECT ON w TO $me", "SELECT v FROM w", "42501"),
+    "own view": ("SET ROLE $me; CREATE VIEW w AS SELECT v FROM t; RESET ROLE", READS, "SELECT v FROM w", "42501"),
+    "view with new owner": (f"{VIEW}; ALTER VIEW w OWNER TO $team; GRANT SELECT ON w TO $me", "ALTER VIEW w OWNER TO root", "SELECT v FROM w", "42501"),
+    "mended inner view": (f"{VIEW}; CREATE VIEW x AS TABLE w; GRANT SELECT ON x TO $me", "CREATE OR REPLACE VIEW w AS SELECT '' AS v", "SELECT v FROM x", "42501"),
+    "mended mask": ("CREATE FUNCTION mask(v text) RETURNS text RETURN v; CREATE VIEW w AS SELECT mask(v) FROM t; GRANT SELECT ON w TO $me",
+                    "CREATE OR REPLACE FUNCTION mask(v text) RETURNS text RETURN ''", "SELECT * FROM w", "42501"),
+    "definer": (DEFINER, "", "SELECT f() FROM (VALUES (1)) one", ["one"]),
+    "granted definer": (f"{DEFINER}; REVOKE ALL ON FUNCTION f FROM PUBLIC", "GRANT ALL ON FUNCTION f TO $me", "SELECT * FROM f()", "42501"),
+    "dropped definer": (DEFINER, "DROP FUNCTION f", "SELECT * FROM f()", "42501"),
+    "mended definer": (DEFINER, MENDED, "SELECT * FROM f()", "42501"),
+    "no longer definer": (DEFINER, "ALTER FUNCTION f SECURITY INVOKER", "SELECT * FROM f()", "42501"),
+    "mended helper": (f"{DEFINER.replace('SECURITY DEFINER', '')}; CREATE FUNCTION g() RETURNS text SECURITY DEFINER RETURN f()",
+                      MENDED, "SELECT * FROM g()", "42501"),
+    "changed invoker": (f"{READS}; {DEFINER.replace('SECURITY DEFINER', '')}", "DROP FUNCTION f", "SELECT * FROM f()", ["one"]),
+    "large object": ("SELECT lo_from_bytea($oid, 'one'); GRANT SELECT ON LARGE OBJECT $oid TO $team", "GRANT $team TO $me",
+                     "SELECT * FROM lo_get($oid)", "42501"),
+}
+
+
+@contextlib.contextmanager
+def history(node, then, since):
+    """Yields a session of the reader, a function that fills in the names, and the moment between the two scripts as a
+    timestamp and as an exported snapshot."""
+    key = uuid.uuid4()
+    names = {name: f"{name}_{key.hex[:8]}" for name in ("me", "team", "app")} | {"oid": 10**9 + key.int % 10**8}
+
+    def named(text):
+        return string.Template(text).substitute(names)
+
+    with node.connect() as session:
+        session.execute(named(f"{SETUP}; {then}"))
+        moment, snapshot = session.execute("SELECT cluster_logical_timestamp(), pg_export_snapshot()").fetchone()
+        session.execute(named(f"UPDATE t SET v = 'masked'; CREATE TABLE later (); {since}"))
+        session.execute(named("SET SESSION AUTHORIZATION $me"))
+        yield session, named, moment, snapshot
+        session.execute(named("RESET SESSION AUTHORIZATION; DROP SCHEMA $app CASCADE; DROP OWNED BY $me, $team; DROP ROLE $me, $team"))
+
+
+def outcome(session, *statements):
+    """The sorted values of the last statement, or the SQLSTATE of the first that fails."""
+    try:
+        for statement in statements:
+            done = session.execute(statement)
+        return sorted(row[0] for row in done)
+    except psycopg.Error as error:
+        return error.sqlstate
+    finally:
+        session.execute("ROLLBACK")
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_a_query_needs_the_rights_of_both_times(secure_node, case):
+    then, since, script, expected = CASES[case]
+    with history(secure_node, then, since) as (me, named, moment, snapshot):
+        first, _, query = named(script).rpartition("; ")
+        me.execute(first)
+        past = f"{query} AS OF SYSTEM TIME {moment}"
+        assert outcome(me, past) == expected
+        assert outcome(me, f"BEGIN AS OF SYSTEM TIME {moment}", query) == expected
+        assert outcome(me, "BEGIN ISOLATION LEVEL REPEATABLE READ", f"SET TRANSACTION SNAPSHOT '{snapshot}'", query) == expected
+        assert outcome(me, f"CREATE TEMPORARY TABLE saved AS {past}", "TABLE saved") == expected
+
+
+@pytest.mark.parametrize("case", ["kept", "granted", "new column", "new member", "new role", "set new role", "closed schema", "no more policies"])
+def test_the_cursor_of_a_changefeed_needs_them_too(secure_node, case):
+    then, since, script, expected = CASES[case]
+    with history(secure_node, then, since) as (me, named, moment, _):
+        me.execute(named(script).rpartition("; ")[0])
+        topics = outcome(me, f"EXPERIMENTAL CHANGEFEED FOR t WITH cursor = '{moment}', initial_scan = 'only'")
+        assert topics == (["t", "t"] if expected == BOTH else "42501")
+
+
+def test_a_role_reads_nothing_from_before_it_could_connect(secure_node):
+    secure_node.sql("CREATE DATABASE closed_before")
+    with psycopg.connect(secure_node.url("closed_before"), autocommit=True) as root:
+        root.execute("REVOKE CONNECT ON DATABASE closed_before FROM PUBLIC; CREATE TABLE t AS SELECT 1 AS v; GRANT SELECT ON t TO PUBLIC")
+        [moment] = root.execute("SELECT cluster_logical_timestamp()").fetchone()
+        root.execute("GRANT CONNECT ON DATABASE closed_before TO ann; SET SESSION AUTHORIZATION ann")
+        assert (outcome(root, ROWS), outcome(root, f"{ROWS} AS OF SYSTEM TIME {moment}")) == ([1], "42501")
+    secure_node.sql("DROP DATABASE closed_before WITH (FORCE)")
