@@ -76,7 +76,9 @@ fn concerns_all_plans(change: &Change<'_>, database: DescriptorId) -> bool {
         | Descriptor::Auxiliary(_)
         | Descriptor::Extension(_)
         | Descriptor::Publication(_) => form.database() == Some(database),
-        Descriptor::Access(of, _) => Object::function_oid(*of).is_some(),
+        Descriptor::Access(of, access) => {
+            Object::function_oid(*of).is_some() || *of == database && !access.built_ins.is_empty()
+        }
         Descriptor::Database(_) => change.id == database,
         Descriptor::Schema(_)
         | Descriptor::Table(_)

@@ -8,6 +8,7 @@ use datum::ColumnType;
 use imbl::{OrdMap, OrdSet};
 
 use crate::access::{Access, DefaultPrivileges};
+use crate::backup::is_system_object;
 use crate::catalog_index::{CatalogIndex, Entry};
 use crate::descriptor::*;
 use crate::lookups::{Listing, Lookup, Lookups};
@@ -67,7 +68,7 @@ pub struct Snapshot {
     reservations: OrdSet<DescriptorId>,
     /// Tables and views with the option `audit_log`.
     audited: OrdSet<DescriptorId>,
-    /// Built-in functions that have had a GRANT or REVOKE.
+    /// Built-in functions with privileges for all databases, and databases with their own privileges on built-in objects.
     pub(crate) granted_built_ins: OrdSet<DescriptorId>,
     statistics: OrdMap<DescriptorId, Arc<TableStatistics>>,
 }
@@ -147,8 +148,8 @@ impl Snapshot {
             Descriptor::Reservation(_) => {
                 self.reservations.insert(id);
             }
-            Descriptor::Access(of, _) => {
-                if crate::access::Object::function_oid(*of).is_some() {
+            Descriptor::Access(of, access) => {
+                if crate::access::Object::function_oid(*of).is_some() || !access.built_ins.is_empty() {
                     self.granted_built_ins.insert(*of);
                 }
             }
@@ -702,7 +703,19 @@ impl Snapshot {
         }
     }
 
-    /// Every object that has such, by id.
+    /// The same in a database, which has its own privileges on built-in objects. Where it has none, those of
+    /// [`Snapshot::cluster_wide_accesses`] apply.
+    pub fn access_in(&self, database: DescriptorId, of: DescriptorId) -> Option<&Access> {
+        let here = is_system_object(of).then(|| self.access(database)).flatten();
+        here.and_then(|access| access.built_ins.get(&of)).or_else(|| self.access(of))
+    }
+
+    /// The privileges on built-in objects that were set before cluster version 9. They do not name their database.
+    pub fn cluster_wide_accesses(&self) -> impl Iterator<Item = (DescriptorId, &Access)> {
+        self.accesses().filter(|(of, _)| is_system_object(*of) && !self.descriptors.contains_key(of))
+    }
+
+    /// Every object with a descriptor of privileges or policies, by id.
     pub fn accesses(&self) -> impl Iterator<Item = (DescriptorId, &Access)> {
         self.note_listing(Listing::Accesses);
         self.descriptors.range(Access::id(DescriptorId(0))..).filter_map(|(_, descriptor)| match descriptor {

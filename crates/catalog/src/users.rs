@@ -170,12 +170,7 @@ impl Descriptor {
             Descriptor::Role(d) => d.member_of.to_vec(),
             Descriptor::Settings(d) => d.role.into_iter().collect(),
             Descriptor::DefaultPrivileges(d) => in_acl(&d.acl).into_iter().chain([d.role]).collect(),
-            Descriptor::Access(_, access) => {
-                let acls = access.acl.iter().chain(access.columns.iter().map(|(_, acl)| acl));
-                acls.flat_map(in_acl)
-                    .chain(access.policies.iter().flat_map(|it| it.roles.iter().copied()))
-                    .collect()
-            }
+            Descriptor::Access(_, access) => access.roles(),
             _ => Vec::new(),
         }
     }

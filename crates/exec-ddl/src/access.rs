@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base::version::Version;
-use catalog::access::{Access, Acl, ObjectKind};
+use catalog::access::{Access, Acl, Object, ObjectKind};
 use catalog::*;
 use datum::{Error, Result};
 use exec_state::api::Severity;
@@ -50,6 +50,23 @@ impl Ddl<'_> {
             self.tx.put_table(table)?;
         }
         Ok(())
+    }
+
+    /// The same for any object. That of a built-in one belongs to the session's database. Nodes before cluster version 9
+    /// know only privileges for all databases.
+    pub(super) fn put_access_here(&mut self, object: &Object<'_>, mut access: Access) -> Result<()> {
+        if !object.is_built_in() || !self.node.version.is_active(Version::RELEASE_0_6) {
+            return self.put_access(object.id, access);
+        }
+        access.columns.retain(|(_, acl)| !acl.0.is_empty());
+        let database = self.database();
+        let mut of_database = self.access(database);
+        if access == Access::default() && self.catalog().access(object.id).is_none() {
+            of_database.built_ins.remove(&object.id);
+        } else {
+            of_database.built_ins.insert(object.id, access);
+        }
+        self.put_access(database, of_database)
     }
 
     /// The owner of an object, if it exists.

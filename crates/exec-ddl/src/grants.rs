@@ -279,7 +279,8 @@ impl Ddl<'_> {
         }
         whole.privileges = whole.privileges & valid;
         let columns = self.on_columns(object, change)?;
-        let (mut access, old) = (self.access(object.id), self.catalog().acl(object).into_owned());
+        let mut access = self.catalog().access_in(self.database(), object.id).cloned().unwrap_or_default();
+        let old = self.catalog().acl(self.database(), object).into_owned();
         let editor = Editor { rights: &rights, owner: object.owner, above: &old };
         let held = |column| {
             let (held, grantable) = rights.column_privileges(&rights.user, object, Some(column));
@@ -318,7 +319,7 @@ impl Ddl<'_> {
             access.columns.push((column, acl));
         }
         access.columns.sort_by_key(|(id, _)| *id);
-        self.put_access(object.id, access)
+        self.put_access_here(object, access)
     }
 
     /// The privileges of a statement on single columns.

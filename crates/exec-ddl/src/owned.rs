@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use catalog::access::{Acl, DefaultPrivileges, Object, ObjectKind};
+use catalog::access::{Access, Acl, DefaultPrivileges, Object, ObjectKind};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -196,12 +196,9 @@ impl Ddl<'_> {
             };
             let (mut access, owner) = (access.clone(), object.owner);
             let editor = Editor { rights: &rights, owner, above: &Acl::default() };
-            for acl in access.acls_mut().filter(|_| owner != role) {
-                for item in
-                    acl.0.clone().into_iter().filter(|item| item.grantee == role || item.grantor == role)
-                {
-                    editor.revoke(acl, item, true)?;
-                }
+            revoke_from(role, &mut access, &editor)?;
+            for built_in in access.built_ins.values_mut().filter(|_| is_meant(Some(id))) {
+                revoke_from(role, built_in, &Editor { owner: system::ROOT, ..editor })?;
             }
             // A member of the role must not lift a restriction for it on the table of another owner.
             let owns = rights.user.has_role(owner);
@@ -242,10 +239,15 @@ impl Ddl<'_> {
         {
             found.push((object.id, object.database, format!("owner of {}", describe(&object))));
         }
+        let mut accesses = Vec::new();
         for (id, access) in catalog.accesses_naming(role) {
+            accesses.push((id, None, access));
+            accesses.extend(access.built_ins.iter().map(|(built_in, own)| (*built_in, Some(id), own)));
+        }
+        for (id, database, access) in accesses {
             let Some(object) = self.any_object(id) else { continue };
-            let mut add =
-                |what: &str| found.push((id, object.database, format!("{what} {}", describe(&object))));
+            let database = database.or(object.database);
+            let mut add = |what: &str| found.push((id, database, format!("{what} {}", describe(&object))));
             if object.owner != role && access.acl.as_ref().is_some_and(|acl| acl.names(role)) {
                 add("privileges for");
             }
@@ -283,6 +285,16 @@ impl Ddl<'_> {
             |(name, count)| format!("{count} object{} in database {name}", if count == 1 { "" } else { "s" });
         lines.into_iter().chain(elsewhere.into_iter().map(counted)).collect()
     }
+}
+
+/// Takes from the lists of an object what a role has got or has granted, unless it is the owner.
+fn revoke_from(role: DescriptorId, access: &mut Access, editor: &Editor<'_>) -> Result<()> {
+    for acl in access.acls_mut().filter(|_| editor.owner != role) {
+        for item in acl.0.clone().into_iter().filter(|item| item.grantee == role || item.grantor == role) {
+            editor.revoke(acl, item, true)?;
+        }
+    }
+    Ok(())
 }
 
 fn describe_defaults(catalog: &Snapshot, defaults: &DefaultPrivileges) -> String {

@@ -70,7 +70,7 @@ impl Ddl<'_> {
         if let Some(object) =
             self.catalog().object(schema.id).filter(|_| name == "public" || new_name == "public")
         {
-            self.pin_schema_acl(schema.id, self.catalog().acl(&object).into_owned())?;
+            self.pin_schema_acl(schema.id, self.catalog().acl(self.database(), &object).into_owned())?;
         }
         let before = self.state.session.catalog.clone();
         let views = self.rename_schema_in_views(&schema.name, &new_name)?;

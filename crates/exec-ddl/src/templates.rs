@@ -106,6 +106,7 @@ impl Ddl<'_> {
                 && !catalog.is_temporary(descriptor)
         };
         catalog.access(public).is_some()
+            || catalog.access(database).is_some_and(|access| !access.built_ins.is_empty())
             || catalog.descriptors().any(|(id, descriptor)| is_added(id, descriptor))
     }
 }

@@ -41,40 +41,43 @@ pub fn shown_to(catalog: &SessionCatalog, acl: &Acl) -> Datum {
 
 /// pg_class.relacl: NULL until the first GRANT or REVOKE.
 pub fn of_relation(catalog: &SessionCatalog, id: DescriptorId) -> Datum {
-    let acl = catalog.snapshot.access(id).and_then(|access| access.acl.as_ref());
+    let acl = catalog.snapshot.access_in(catalog.database, id).and_then(|access| access.acl.as_ref());
     acl.map_or(Datum::Null, |acl| shown_to(catalog, acl))
 }
 
 /// proacl and similar columns: NULL until the first GRANT or REVOKE.
-pub fn of_object(snapshot: &Snapshot, id: DescriptorId) -> Datum {
-    let acl = snapshot.access(id).and_then(|access| access.acl.as_ref());
-    acl.map_or(Datum::Null, |acl| shown(snapshot, acl))
+pub fn of_object(catalog: &SessionCatalog, id: DescriptorId) -> Datum {
+    let acl = catalog.snapshot.access_in(catalog.database, id).and_then(|access| access.acl.as_ref());
+    acl.map_or(Datum::Null, |acl| shown(&catalog.snapshot, acl))
 }
 
 /// pg_attribute.attacl: NULL if the column has no privileges of its own.
-pub fn of_column(snapshot: &Snapshot, table: DescriptorId, column: ColumnId) -> Datum {
-    let acl = snapshot.access(table).and_then(|access| access.column(column));
+pub fn of_column(catalog: &SessionCatalog, table: DescriptorId, column: ColumnId) -> Datum {
+    let snapshot = &catalog.snapshot;
+    let acl = snapshot.access_in(catalog.database, table).and_then(|access| access.column(column));
     acl.filter(|acl| !acl.0.is_empty()).map_or(Datum::Null, |acl| shown(snapshot, acl))
 }
 
 /// pg_namespace.nspacl. NULL would hide that PUBLIC may use some schemas from the beginning.
-pub fn of_schema(snapshot: &Snapshot, id: DescriptorId) -> Datum {
+pub fn of_schema(catalog: &SessionCatalog, id: DescriptorId) -> Datum {
+    let snapshot = &catalog.snapshot;
     match snapshot.object(id).filter(|schema| schema.is_open_schema()) {
-        Some(schema) => shown(snapshot, &snapshot.acl(&schema)),
-        None => of_object(snapshot, id),
+        Some(schema) => shown(snapshot, &snapshot.acl(catalog.database, &schema)),
+        None => of_object(catalog, id),
     }
 }
 
 /// pg_database.datacl. NULL would hide that PUBLIC may not create temporary tables in the templates.
-pub fn of_database(snapshot: &Snapshot, id: DescriptorId) -> Datum {
+pub fn of_database(catalog: &SessionCatalog, id: DescriptorId) -> Datum {
+    let snapshot = &catalog.snapshot;
     match snapshot.object(id).filter(|database| database.is_template()) {
         Some(database) => {
-            let mut acl = snapshot.acl(&database).into_owned();
+            let mut acl = snapshot.acl(id, &database).into_owned();
             // PostgreSQL lists PUBLIC first.
             acl.0.sort_by_key(|item| item.grantee != PUBLIC);
             shown(snapshot, &acl)
         }
-        None => of_object(snapshot, id),
+        None => of_object(catalog, id),
     }
 }
 

@@ -60,7 +60,7 @@ fn database(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("daticulocale", optional(locale.icu_locale.as_ref())),
             ("datlocale", optional(provided_locale)),
             ("datcollversion", optional(locale.version())),
-            ("datacl", super::acl::of_database(&ctx.catalog.snapshot, d.id)),
+            ("datacl", super::acl::of_database(ctx.catalog, d.id)),
         ]);
     }
     Ok(rows.done())
@@ -229,7 +229,7 @@ fn namespace(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("oid", oid(schema.id)),
             ("nspname", text(&schema.name)),
             ("nspowner", ctx.role(&schema.owner)),
-            ("nspacl", super::acl::of_schema(&ctx.catalog.snapshot, schema.id)),
+            ("nspacl", super::acl::of_schema(ctx.catalog, schema.id)),
         ]);
     }
     Ok(rows.done())

@@ -1,8 +1,10 @@
 //! The privileges that objects begin with: pg_default_acl for new objects, pg_init_privs for those of the system.
 
+use std::collections::BTreeSet;
+
 use catalog::access::{Object, ObjectKind};
 use catalog::system_tables::pg_catalog::{PG_CLASS, PG_DEFAULT_ACL, PG_INIT_PRIVS, PG_NAMESPACE, PG_PROC};
-use catalog::{Snapshot, system};
+use catalog::{DescriptorId, Snapshot, system};
 use datum::{Batch, Datum, Result};
 
 use super::procs::function_name;
@@ -32,9 +34,12 @@ fn default_acl(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn init_privs(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_INIT_PRIVS);
     let (snapshot, without_grants) = (&ctx.catalog.snapshot, Snapshot::default());
-    let changed =
-        snapshot.accesses().filter(|(id, access)| access.acl.is_some() && *id != system::PG_CATALOG);
-    for id in changed.map(|(id, _)| id).chain([system::PG_CATALOG]) {
+    let database = ctx.catalog.database;
+    let mut changed: BTreeSet<DescriptorId> = snapshot.cluster_wide_accesses().map(|(id, _)| id).collect();
+    changed.extend(snapshot.access(database).into_iter().flat_map(|access| access.built_ins.keys().copied()));
+    let has_list = |id: DescriptorId| snapshot.access_in(database, id).is_some_and(|it| it.acl.is_some());
+    changed.retain(|id| *id != system::PG_CATALOG && has_list(*id));
+    for id in changed.into_iter().chain([system::PG_CATALOG]) {
         let function =
             Object::function_oid(id).and_then(|oid| Some(Object::function(oid, function_name(oid)?)));
         let Some(object) = function.or_else(|| snapshot.object(id)) else { continue };
@@ -48,7 +53,7 @@ fn init_privs(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("objoid", Datum::Oid(Object::function_oid(id).unwrap_or(id.0))),
             ("classoid", Datum::Oid(class)),
             ("privtype", text("i")),
-            ("initprivs", acl::shown_to(ctx.catalog, &without_grants.acl(&object))),
+            ("initprivs", acl::shown_to(ctx.catalog, &without_grants.acl(database, &object))),
         ]);
     }
     Ok(rows.done())

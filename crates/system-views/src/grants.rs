@@ -77,7 +77,7 @@ impl<'a> Grants<'a> {
 
     /// The same for the ACL of an object.
     fn on(&self, object: &Object<'_>, wanted: Privileges) -> Vec<Grant> {
-        self.listed(&self.ctx.catalog.snapshot.acl(object), object.owner, wanted)
+        self.listed(&self.ctx.catalog.snapshot.acl(self.ctx.catalog.database, object), object.owner, wanted)
     }
 
     /// The columns that all of these views have.
@@ -114,7 +114,9 @@ fn on_columns(grants: &Grants<'_>) -> Result<Batch> {
         let Some(object) = snapshot.object(table.id) else { continue };
         let on_table = grants.on(&object, ObjectKind::ON_COLUMNS);
         for column in shown_columns(table) {
-            let acl = snapshot.access(table.id).and_then(|access| access.column(column.id));
+            let acl = snapshot
+                .access_in(ctx.catalog.database, table.id)
+                .and_then(|access| access.column(column.id));
             let own =
                 acl.into_iter().flat_map(|acl| grants.listed(acl, object.owner, ObjectKind::ON_COLUMNS));
             for grant in on_table.iter().copied().chain(own.filter(|grant| !on_table.contains(grant))) {

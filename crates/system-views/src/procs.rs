@@ -341,7 +341,7 @@ fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("prorettype", Datum::Oid(p.result)),
             ("proargtypes", oid_vector(&p.args)),
             ("prosrc", text(p.name)),
-            ("proacl", super::acl::of_object(&ctx.catalog.snapshot, Object::function(p.oid, p.name).id)),
+            ("proacl", super::acl::of_object(ctx.catalog, Object::function(p.oid, p.name).id)),
         ];
         if !p.columns.is_empty() {
             let types = p.args.iter().copied().chain(p.columns.iter().map(|(_, ret)| result(*ret)));

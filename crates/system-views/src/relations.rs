@@ -193,7 +193,7 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("attislocal", Datum::Bool(is_local)),
                 ("attinhcount", Datum::Int4(parents)),
                 ("attcollation", Datum::Oid(ty.collation_oid())),
-                ("attacl", super::acl::of_column(&ctx.catalog.snapshot, id, number)),
+                ("attacl", super::acl::of_column(ctx.catalog, id, number)),
                 ("attoptions", column_options(&ctx.catalog.snapshot, id, number)),
             ]);
         };

@@ -84,7 +84,7 @@ pub(super) fn pg_proc(ctx: &VirtualContext<'_>, rows: &mut Rows) {
                 optional(routine.has_standard_body.then(|| catalog::Choices::unmarked(&routine.body))),
             ),
             ("proconfig", array_if(!routine.settings.is_empty(), Type::Text, settings)),
-            ("proacl", super::acl::of_object(&ctx.catalog.snapshot, routine.id)),
+            ("proacl", super::acl::of_object(ctx.catalog, routine.id)),
         ]);
     }
 }

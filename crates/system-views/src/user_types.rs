@@ -95,7 +95,7 @@ pub fn type_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
                 (base.ty, own)
             }
         };
-        own.push(("typacl", super::acl::of_object(snapshot, ty.id)));
+        own.push(("typacl", super::acl::of_object(ctx.catalog, ty.id)));
         (TypeIdentity::of_type(ty), (like, own))
     });
     let tables = ctx.objects.tables().map(|table| (TypeIdentity::of_table(table), composite(table.id)));

@@ -16,6 +16,8 @@ pub use object::{Object, ObjectKind};
 pub use past::ClientRoles;
 pub use rights::{Authority, Rights};
 
+use std::collections::BTreeMap;
+
 use crate::{ColumnId, DescriptorId};
 
 /// Everything about the access to one object that is not the default.
@@ -31,6 +33,9 @@ pub struct Access {
     pub force_row_security: bool,
     /// The policies of a table, by name.
     pub policies: Vec<Policy>,
+    /// Of a database: the privileges in it on built-in functions, system tables and system schemas, by their ids. Since
+    /// cluster version 9. See [`Snapshot::access_in`](crate::Snapshot::access_in).
+    pub built_ins: BTreeMap<DescriptorId, Access>,
 }
 
 impl Access {
@@ -42,6 +47,15 @@ impl Access {
     /// The privileges on one column.
     pub fn column(&self, id: ColumnId) -> Option<&Acl> {
         self.columns.iter().find(|(column, _)| *column == id).map(|(_, acl)| acl)
+    }
+
+    /// The roles that its lists and policies name, also in [`Access::built_ins`]. One can be there several times.
+    pub fn roles(&self) -> Vec<DescriptorId> {
+        let acls = self.acl.iter().chain(self.columns.iter().map(|(_, acl)| acl));
+        acls.flat_map(|acl| acl.0.iter().flat_map(|item| [item.grantee, item.grantor]))
+            .chain(self.policies.iter().flat_map(|policy| policy.roles.iter().copied()))
+            .chain(self.built_ins.values().flat_map(Access::roles))
+            .collect()
     }
 
     /// The lists of the object and of its columns.

@@ -141,6 +141,11 @@ impl<'a> Object<'a> {
         Error::new(sqlstate::INSUFFICIENT_PRIVILEGE, format!("must be owner of {} {}", self.noun, self.name))
     }
 
+    /// Whether all databases have it: a built-in function, a system table or a system schema.
+    pub fn is_built_in(&self) -> bool {
+        self.database.is_none() && self.kind != ObjectKind::Database
+    }
+
     /// Whether it is a schema that all roles may use from the beginning.
     pub fn is_open_schema(&self) -> bool {
         self.kind == ObjectKind::Schema && (self.name == "public" || self.database.is_none())
@@ -215,9 +220,9 @@ impl Snapshot {
         Some(Object { id, kind, noun, name, owner, schema, database: Some(database).filter(|id| id.0 != 0) })
     }
 
-    /// The privileges on an object.
-    pub fn acl(&self, object: &Object<'_>) -> Cow<'_, Acl> {
-        match self.access(object.id).and_then(|access| access.acl.as_ref()) {
+    /// The privileges on an object in a database.
+    pub fn acl(&self, database: DescriptorId, object: &Object<'_>) -> Cow<'_, Acl> {
+        match self.access_in(database, object.id).and_then(|access| access.acl.as_ref()) {
             Some(acl) => Cow::Borrowed(acl),
             None => Cow::Owned(object.first_acl()),
         }

@@ -150,7 +150,7 @@ impl Rights {
 
     /// What has been set for an object.
     pub fn access(&self, id: DescriptorId) -> Option<&Access> {
-        self.deciding(id).access(id)
+        self.deciding(id).access_in(self.database, id)
     }
 
     /// The privileges of a role on an object, and those that it may grant. Not those on single columns.
@@ -164,7 +164,7 @@ impl Rights {
         if who.unrestricted {
             return (all, all);
         }
-        let (mut held, grantable) = self.deciding(object.id).acl(object).of(&who.roles);
+        let (mut held, grantable) = self.deciding(object.id).acl(self.database, object).of(&who.roles);
         let (reads, writes) = (who.has_role(system::READ_ALL_DATA), who.has_role(system::WRITE_ALL_DATA));
         let changes = Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE;
         for (applies, more) in match object.kind {
@@ -232,8 +232,10 @@ impl Rights {
             return Ok(());
         }
         let (function, granted) = (Object::function(oid, name), &self.present.granted_built_ins);
-        let is_open =
-            (granted.is_empty() || !granted.contains(&function.id)) && !OPERATOR_FUNCTIONS.contains(&name);
+        let has_list = !granted.is_empty()
+            && (granted.contains(&function.id)
+                || granted.contains(&self.database) && self.access(function.id).is_some());
+        let is_open = !has_list && !OPERATOR_FUNCTIONS.contains(&name);
         if is_open || self.privileges(&self.user, &function).0.has(Privileges::EXECUTE) {
             Ok(())
         } else {

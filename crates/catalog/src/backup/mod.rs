@@ -3,7 +3,7 @@
 //! | scope | with their data | only their definitions |
 //! |---|---|---|
 //! | cluster | all that is not temporary | |
-//! | databases | all that lies in them | all roles, without passwords |
+//! | databases | all that lies in them | all roles, without passwords; [cluster-wide privileges](Snapshot::cluster_wide_accesses) |
 //! | tables | they, their partitions, children, sequences and statistics objects | what they [need](Snapshot::needs), and their neighbours |
 //!
 //! The contents of a backup's own catalog are the same again. So a restore finds out here which rows the backup has.
@@ -25,6 +25,7 @@ use sql_eval::deparse::quote_name;
 pub use mentions::{Mention, Named, mentions};
 pub use needs::Tie;
 
+use crate::access::Access;
 use crate::descriptor::*;
 use crate::{Relation, Snapshot, corrupt, encoding, keys};
 
@@ -104,7 +105,8 @@ impl Scope {
                 };
                 let databases: BTreeSet<DescriptorId> = names.iter().filter_map(find).collect();
                 let inside = lasting().filter(|(id, d)| databases.contains(&d.database().unwrap_or(*id)));
-                (inside.map(|(id, _)| id).collect(), BTreeSet::new())
+                let cluster_wide = catalog.cluster_wide_accesses().map(|(of, _)| Access::id(of));
+                (inside.map(|(id, _)| id).collect(), cluster_wide.collect())
             }
             Scope::Tables(names) => {
                 let find = |name: &TableName| {

@@ -106,11 +106,7 @@ impl Snapshot {
             Some(Descriptor::DefaultPrivileges(defaults)) => {
                 [of_acl(&defaults.acl), vec![defaults.role]].concat()
             }
-            Some(Descriptor::Access(_, access)) => {
-                let acls = access.acl.iter().chain(access.columns.iter().map(|(_, acl)| acl));
-                let policies = access.policies.iter().flat_map(|policy| policy.roles.iter().copied());
-                acls.flat_map(of_acl).chain(policies).collect()
-            }
+            Some(Descriptor::Access(_, access)) => access.roles(),
             other => other.and_then(|it| self.role(it.owner()?)).map(|role| role.id).into_iter().collect(),
         };
         found.retain(|role| *role != PUBLIC);

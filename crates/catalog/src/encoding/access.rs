@@ -1,5 +1,7 @@
 //! Writes and reads privileges and policies.
 
+use std::collections::BTreeMap;
+
 use datum::Result;
 
 use super::reader::Reader;
@@ -8,7 +10,19 @@ use crate::access::{Access, Acl, AclItem, DefaultPrivileges, ObjectKind, Policy,
 use crate::{Membership, corrupt};
 
 impl Writer {
+    /// The last bytes of a descriptor. Nodes before cluster version 9 refuse the list of built-in objects.
     pub fn access(&mut self, access: &Access) {
+        self.own_access(access);
+        let built_ins: Vec<_> = access.built_ins.iter().collect();
+        if !built_ins.is_empty() {
+            self.list(&built_ins, |w, (id, access)| {
+                w.id(**id);
+                w.own_access(access);
+            });
+        }
+    }
+
+    fn own_access(&mut self, access: &Access) {
         self.option(access.acl.as_ref(), Writer::acl);
         self.list(&access.columns, |w, (column, acl)| {
             w.uint(u64::from(*column));
@@ -57,6 +71,17 @@ impl Writer {
 
 impl Reader<'_> {
     pub fn access(&mut self) -> Result<Access> {
+        let mut access = self.own_access()?;
+        if !self.is_at_end() {
+            access.built_ins.extend(self.list(|r| Ok((r.id()?, r.own_access()?)))?);
+            if access.built_ins.is_empty() {
+                return Err(corrupt("descriptor has bytes left over"));
+            }
+        }
+        Ok(access)
+    }
+
+    fn own_access(&mut self) -> Result<Access> {
         Ok(Access {
             acl: self.option(Reader::acl)?,
             columns: self.list(|r| Ok((r.small()?, r.acl()?)))?,
@@ -73,6 +98,7 @@ impl Reader<'_> {
                     check: r.option(Reader::text)?,
                 })
             })?,
+            built_ins: BTreeMap::new(),
         })
     }
 
@@ -108,5 +134,21 @@ impl Reader<'_> {
 
     fn privileges(&mut self) -> Result<Privileges> {
         u16::try_from(self.uint()?).map(Privileges).map_err(|_| corrupt("descriptor has unknown privileges"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::encoding::{decode, encode};
+    use crate::{Descriptor, system};
+
+    #[test]
+    fn privileges_on_built_in_objects_keep_their_bytes() {
+        let bytes = b"\x01\x0e\x06\x00\x00\x00\x00\x00\x01\x0b\x01\x01\x09\x0a\x02\x00\x00\x00\x00\x00";
+        let decoded = decode(bytes).unwrap();
+        let Descriptor::Access(of, access) = &decoded else { panic!("{decoded:?}") };
+        assert_eq!(*of, system::HOLDFAST);
+        assert_eq!(access.built_ins[&system::PG_CATALOG].roles(), [system::POSTGRES_ROLE, system::ROOT]);
+        assert_eq!(encode(&decoded).unwrap(), bytes);
     }
 }

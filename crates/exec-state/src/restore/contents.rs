@@ -24,6 +24,7 @@ pub(super) fn write(
     plan: &Plan,
     draft: Draft,
 ) -> Result<()> {
+    super::built_ins::check_version(node, &draft)?;
     let backup = restore.backup();
     let used: BTreeSet<u32> =
         draft.tables().map(|table| table.storage_id).chain(plan.large_object_storages()?).collect();

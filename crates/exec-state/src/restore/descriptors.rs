@@ -211,8 +211,8 @@ impl Mapper<'_> {
         }
     }
 
-    fn access(&self, of: DescriptorId, old: &Access) -> Access {
-        let Access { acl, columns, row_security, force_row_security, policies } = old;
+    pub fn access(&self, of: DescriptorId, old: &Access) -> Access {
+        let Access { acl, columns, row_security, force_row_security, policies, built_ins } = old;
         let owner = self.restore.backup().object(of).map_or(system::ROOT, |object| object.owner);
         let policy = |old: &Policy| {
             let Policy { id, name, permissive, command, roles: _, using, check } = old.clone();
@@ -233,6 +233,7 @@ impl Mapper<'_> {
             row_security: *row_security,
             force_row_security: *force_row_security,
             policies: policies.iter().map(policy).collect(),
+            built_ins: built_ins.iter().map(|(id, old)| (*id, self.access(*id, old))).collect(),
         }
     }
 

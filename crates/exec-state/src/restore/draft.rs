@@ -111,6 +111,7 @@ impl Draft {
         }
         names.apply(restore, &mut restored);
         let referenced = foreign_keys::link(restore, &ids, &names.copies, &mut restored, &mut warnings);
+        super::built_ins::adopt_cluster_wide(&mapper, &mut restored);
         remove_orphans(&ids, &mut restored);
 
         let new = by_new_id(&ids, &restored);

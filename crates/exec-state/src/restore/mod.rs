@@ -7,6 +7,7 @@
 //! ```
 //! docs/internals/backup.md has the invariants V1 to V6, and docs/sql/restored-objects.md what users see.
 
+mod built_ins;
 mod callees;
 mod contents;
 mod dependencies;

@@ -139,6 +139,7 @@ async fn try_out(
     let draft = Draft::new(&restore, &Plan::new(&restore, TRIAL_PLAN, u32::MAX), TRIAL_DRAFT)?;
     contents::check_large_objects(&mut tx, &restore, &draft).await?;
     tx.txn.commit_read_only();
+    super::built_ins::check_version(node, &draft)?;
     super::regions::check_cluster(node, &draft).await?;
     Ok(draft)
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use catalog::access::Access;
 use catalog::backup::{Scope, snapshot_of};
 use catalog::{DatabaseDescriptor, Descriptor, Snapshot, encoding, keys};
 use datum::{Error, Result};
@@ -112,6 +113,10 @@ fn source_of(live: &Snapshot, template: &DatabaseDescriptor, owner: &str) -> Res
     for id in scope.contents(live).descriptors {
         let bytes = match live.get(id) {
             Some(Descriptor::Settings(_)) => continue,
+            Some(Descriptor::Access(of, access)) if *of == template.id && !access.built_ins.is_empty() => {
+                let access = Access { built_ins: access.built_ins.clone(), ..Access::default() };
+                encoding::encode(&Descriptor::Access(*of, Arc::new(access)))?
+            }
             Some(Descriptor::Access(of, _) | Descriptor::Comment(of, _)) if *of == template.id => continue,
             Some(Descriptor::Database(_)) => {
                 let database = DatabaseDescriptor {

@@ -40,13 +40,13 @@ fn aclexplode(call: &CatalogCall<'_>) -> Result<Datum> {
 
 fn pg_get_acl(call: &CatalogCall<'_>) -> Result<Datum> {
     let [class, id, column] = call.args()?;
-    let (snapshot, id) = (call.snapshot(), oid(id));
+    let (catalog, id) = (call.catalog, oid(id));
     Ok(match (oid(class).0, oid(column).0) {
-        (class, 0) if class == PG_CLASS.oid => crate::acl::of_relation(call.catalog, id),
-        (class, column) if class == PG_CLASS.oid => crate::acl::of_column(snapshot, id, column),
-        (class, _) if class == PG_NAMESPACE.oid => crate::acl::of_schema(snapshot, id),
-        (class, _) if class == PG_DATABASE.oid => crate::acl::of_database(snapshot, id),
-        (class, _) if class == PG_PROC.oid || class == PG_TYPE.oid => crate::acl::of_object(snapshot, id),
+        (class, 0) if class == PG_CLASS.oid => crate::acl::of_relation(catalog, id),
+        (class, column) if class == PG_CLASS.oid => crate::acl::of_column(catalog, id, column),
+        (class, _) if class == PG_NAMESPACE.oid => crate::acl::of_schema(catalog, id),
+        (class, _) if class == PG_DATABASE.oid => crate::acl::of_database(catalog, id),
+        (class, _) if class == PG_PROC.oid || class == PG_TYPE.oid => crate::acl::of_object(catalog, id),
         _ => Datum::Null,
     })
 }
