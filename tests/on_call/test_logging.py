@@ -142,6 +142,7 @@ def test_a_deadlock_is_logged_with_both_statements(alone, lock):
             c.execute(lock.format(first))
         second = {a.info.backend_pid: lock.format(2), b.info.backend_pid: lock.format(1)}
         list(pool.map(finish, (a, b), second.values()))
+    eventually(lambda: any(logged(alone, "deadlock detected", pid) for pid in second))
     line = next(line for pid in second for line in logged(alone, "deadlock detected", pid))
     assert {line["session"]: line["statement"], line["blocker"]: line["blocker_statement"]} == second
     assert line["cycle"].count("blocked by process") == 2

@@ -4,7 +4,7 @@ import subprocess
 
 from test_logins import login
 
-from harness import holdfast, psql
+from harness import eventually, holdfast, psql
 
 
 def make(certs, name, subject, curve="P-256", is_version_1=False):
@@ -46,9 +46,9 @@ def test_the_certificate_of_a_client_is_logged_and_proves_nothing(start, certs):
     psql(node.url(), "-c", "CREATE ROLE ann LOGIN PASSWORD 'pencil'")
     assert login(node, "ann", **make(certs, "good", "ann")) == "ann"
     assert login(node, "ann", **make(certs, "old", "ann", is_version_1=True)) != "ann"
-    assert "the certificate of a client is of X.509 version 1" in node.log.read_text()
+    eventually(lambda: "the certificate of a client is of X.509 version 1" in node.log.read_text())
     big = make(certs, "big", "ann", curve="P-521")
     for version in ("TLSv1.2", "TLSv1.3"):
         assert "no password supplied" in login(node, "ann", ssl_max_protocol_version=version, **big)
         assert login(node, "ann", ssl_max_protocol_version=version, password="pencil", **big) == "ann"
-    assert "the certificate of a client has a P-521 key" in node.log.read_text()
+    eventually(lambda: "the certificate of a client has a P-521 key" in node.log.read_text())

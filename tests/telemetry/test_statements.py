@@ -70,6 +70,10 @@ def traceparent(flags="01"):
 
 def slow(node, c):
     """The records of a session in the slow-statement log."""
+    # Lines keep their order, so those of the session are written before this one.
+    with connect(node, slow=0) as other:
+        marker = secrets.token_hex(8)
+        node.logs(marker, lambda: other.execute(f"SELECT '{marker}'"))
     lines = [json.loads(line) for line in node.log.read_text().splitlines() if line.endswith("}")]
     records = [line["fields"] for line in lines if line["target"] == "slow_statement"]
     for record in records:
@@ -291,4 +295,4 @@ def test_the_filter_of_all_nodes_changes(observed):
     at = ["--all", "--rpc-addr", observed.nodes[0].rpc_addr]
     for change, expected in [(["info,txn=debug"], "info,txn=debug"), (["--reset"], "info,openraft=error")]:
         assert holdfast("node", "log-level", *change, *at) == (0, "".join(f"node {id}: {expected}\n" for id in (1, 2, 3)))
-        assert all(f'"to":"{expected}"' in node.log.read_text() for node in observed.nodes)
+        eventually(lambda to=f'"to":"{expected}"': all(to in node.log.read_text() for node in observed.nodes))

@@ -1,11 +1,12 @@
 //! The log of a node, its filter, and `holdfast node log-level`, which changes the filter of a running node.
 
 mod one_line;
+mod queue;
 mod raft_errors;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use server::telemetry::{LogChange, LogFilter};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -13,6 +14,8 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
 
 use self::one_line::OneLine;
+use self::queue::Class;
+pub use self::queue::{count_in, flush, write_last};
 use self::raft_errors::RaftErrors;
 use crate::options::{NodeOptions, WrongOption};
 
@@ -38,7 +41,7 @@ pub struct LogLevelOptions {
 }
 
 /// Sends the log to standard error. Returns its filter.
-pub fn to_stderr(json: bool) -> Arc<dyn LogFilter> {
+pub fn to_stderr(json: bool) -> Result<Arc<dyn LogFilter>> {
     let given = std::env::var("HOLDFAST_LOG").ok().and_then(|text| match EnvFilter::try_new(&text) {
         Ok(_) => Some(text),
         Err(error) => {
@@ -47,17 +50,31 @@ pub fn to_stderr(json: bool) -> Arc<dyn LogFilter> {
         }
     });
     let at_start = given.unwrap_or_else(|| DEFAULT_FILTER.to_owned());
+    queue::start().context("cannot start the thread of the log")?;
     let (filter, handle) = reload::Layer::new(EnvFilter::new(&at_start));
-    let (registry, output) = (
-        tracing_subscriber::registry().with(filter).with(RaftErrors),
-        fmt::layer().with_writer(|| OneLine(std::io::stderr())),
-    );
+    let (registry, output) =
+        (tracing_subscriber::registry().with(filter).with(RaftErrors), fmt::layer().with_writer(Output));
     if json {
         registry.with(output.json()).init()
     } else {
         registry.with(output.with_ansi(false)).init()
     }
-    Arc::new(Filter { handle, current: Mutex::new(at_start.clone()), at_start })
+    Ok(Arc::new(Filter { handle, current: Mutex::new(at_start.clone()), at_start }))
+}
+
+/// Puts each record into the queue, as one line.
+struct Output;
+
+impl<'a> fmt::MakeWriter<'a> for Output {
+    type Writer = OneLine<queue::Writer>;
+
+    fn make_writer(&'a self) -> Self::Writer {
+        OneLine(queue::Writer(Class::Other))
+    }
+
+    fn make_writer_for(&'a self, event: &tracing::Metadata<'_>) -> Self::Writer {
+        OneLine(queue::Writer(Class::of(event)))
+    }
 }
 
 #[derive(Debug)]

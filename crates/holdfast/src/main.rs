@@ -77,15 +77,17 @@ fn main() -> ExitCode {
         Some(error) => Err(anyhow::anyhow!("cannot write to standard output: {error}")),
         None => Ok(()),
     });
-    match done {
+    let status = match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(e) => {
             // Always one line, for scripts and logs.
             let line = format!("{e:#}").replace('\n', " ");
-            base::errln!("holdfast: {line}");
+            logging::write_last(&format!("holdfast: {line}"));
             ExitCode::from(exit_status(&e))
         }
-    }
+    };
+    logging::flush();
+    status
 }
 
 /// 2 for wrong options, 3 if a check has found a difference, 1 for all other errors.

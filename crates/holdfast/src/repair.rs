@@ -165,6 +165,7 @@ pub async fn carry_out_recovery(env: &Env, dir: &mut DataDir, rocks: &RocksEngin
 /// Replaces this process by a new one with the same arguments. Returns only if that fails.
 pub fn restart(why: &Error) -> Error {
     tracing::warn!("restarting: {}", why.root_cause());
+    crate::logging::flush();
     let error = match std::env::current_exe() {
         Ok(program) => {
             std::process::Command::new(program).args(std::env::args_os().skip(1)).env(RESTARTED, "1").exec()

@@ -34,6 +34,8 @@ const HTTP_ADDR: &str = "127.0.0.1:8433";
 
 /// A pod that has not started after this time gets a hint.
 const HINT_AFTER: Duration = Duration::from_secs(20);
+/// How long the start waits for the reader of standard output.
+const ANNOUNCE_WAIT: Duration = Duration::from_secs(5);
 
 /// Runs a node until SIGTERM or Ctrl-C.
 pub fn run(options: StartOptions) -> Result<()> {
@@ -312,15 +314,17 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         release_volume();
     }
     let node = node.map_err(|e| supervision.failed(anyhow!("{e}")))?;
+    crate::logging::count_in(&node.sql().metrics);
     crate::engine_sizes::log(&options);
     // Before the next write to the disk: the node serves already, and a script that has connected looks for them.
-    announce(&format!(
+    let addresses = format!(
         "sql_addr={}\nrpc_addr={}\nhttp_addr={}\nnode_id={}",
         node.sql_addr,
         node.rpc_addr,
         node.http_addr,
         node.id().0
-    ))?;
+    );
+    announce(&env, addresses).await?;
     let mut versions = node.versions();
     let minimum = versions.borrow_and_update().minimum;
     note_version(&env, &dir, minimum).await;
@@ -342,7 +346,9 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let rotating = settings.encryption.rotate(&env, &rocks, &node.sql().metrics).await;
     let measuring = crate::heap::watch(&node.sql().metrics);
     systemd::notify("READY=1\nSTATUS=serving clients");
-    announce("ready")?;
+    // Whoever has read the next line finds all warnings of the start in the log.
+    env.run_blocking(crate::logging::flush).await;
+    announce(&env, "ready".to_owned()).await?;
     let mut is_damaged = false;
     let terminating = async {
         terminate.recv().await;
@@ -524,7 +530,13 @@ fn report_start(settings: &NodeSettings, is_new: bool) {
     }
 }
 
-fn announce(lines: &str) -> Result<()> {
+/// Standard output may be the same pipe as a log that nobody reads. The node then goes on, and the lines follow later.
+async fn announce(env: &Env, lines: String) -> Result<()> {
+    let printing = env.run_blocking(move || print_lines(&lines));
+    tokio::time::timeout(ANNOUNCE_WAIT, printing).await.unwrap_or(Ok(()))
+}
+
+fn print_lines(lines: &str) -> Result<()> {
     let mut out = std::io::stdout().lock();
     match writeln!(out, "{lines}").and_then(|()| out.flush()) {
         // A node serves even if nobody reads its output.

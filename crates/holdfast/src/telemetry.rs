@@ -26,7 +26,7 @@ pub fn start(options: &StartOptions) -> Result<(Telemetry, Option<Exporter>)> {
     if !(0.0..=1.0).contains(&sample_ratio) {
         return Err(WrongOption("--trace-sample-ratio must be between 0 and 1".to_owned()).into());
     }
-    let log_filter = Some(logging::to_stderr(options.log_json));
+    let log_filter = Some(logging::to_stderr(options.log_json)?);
     let started = match &options.otlp_endpoint {
         Some(endpoint) => Some(
             Exporter::start(Some(endpoint)).map_err(|why| WrongOption(format!("--otlp-endpoint: {why}")))?,

@@ -112,7 +112,7 @@ impl Node {
             "sqlstate": event.failure,
         })
         .to_string();
-        // A file that does not keep up neither stops statements nor loses records.
+        // A file that does not keep up must not stop statements. The log takes its records.
         match &self.config.audit_file {
             Some(file) => file.try_send(line).unwrap_or_else(|refused| to_log(&refused.into_inner())),
             None => to_log(&line),
