@@ -55,6 +55,8 @@ static SHARED: Shared = Shared {
 /// The threads that have left their workers, and those of them that compute for a long time.
 static THREADS: AtomicUsize = AtomicUsize::new(0);
 static COMPUTING: AtomicUsize = AtomicUsize::new(0);
+/// See [`set_short_of_threads`].
+static IS_SHORT_OF_THREADS: AtomicBool = AtomicBool::new(false);
 /// One of these threads has finished.
 static CORE_FREED: (Mutex<()>, Condvar) = (Mutex::new(()), Condvar::new());
 static SLOTS: Mutex<Vec<Observed>> = Mutex::new(Vec::new());
@@ -163,10 +165,18 @@ pub fn poll_of_user<T>(work: impl FnOnce() -> T) -> T {
 /// otherwise end before that thread runs, and the next call would start another one. Hundreds would pile up and serve as
 /// workers in turn, each with megabytes of memory.
 pub fn offer_worker<T>(work: impl FnOnce() -> T) -> T {
+    if IS_SHORT_OF_THREADS.load(Relaxed) {
+        return work();
+    }
     block_in_place(|| {
         std::thread::yield_now();
         work()
     })
+}
+
+/// Says whether the system refuses new threads. No poll leaves its worker then, because no thread might take its place.
+pub fn set_short_of_threads(is_short: bool) {
+    IS_SHORT_OF_THREADS.store(is_short, Relaxed);
 }
 
 /// Call this before code that may compute for a long time without a test for interrupts.
@@ -220,7 +230,7 @@ struct ExtraThread;
 impl ExtraThread {
     fn take() -> Option<ExtraThread> {
         let (before, thread) = (THREADS.fetch_add(1, Relaxed), ExtraThread);
-        (before < THREADS_MAX).then_some(thread)
+        (before < THREADS_MAX && !IS_SHORT_OF_THREADS.load(Relaxed)).then_some(thread)
     }
 }
 

@@ -27,6 +27,7 @@ mod otlp;
 mod processors;
 mod repair;
 mod runtime;
+mod spare_threads;
 mod sql;
 mod start;
 mod systemd;

@@ -7,6 +7,8 @@ use std::time::Duration;
 use base::long_polls::{self, Ticker};
 use tokio::runtime::{Builder, Runtime};
 
+use crate::spare_threads::SpareThreads;
+
 /// How long one long computation or disk read can delay the sockets and timers of a node. Far less than a lease.
 const WAKE_EVERY: Duration = Duration::from_millis(100);
 /// A thread for blocking work ends after this time without any. tokio uses its idle threads in turn, so with its 10 s
@@ -15,6 +17,8 @@ const WAKE_EVERY: Duration = Duration::from_millis(100);
 const IDLE_THREAD_TIME: Duration = Duration::from_millis(250);
 /// tokio's default.
 const BLOCKING_THREADS_MAX: usize = 512;
+/// Operators and EXPLAIN recurse once for each level of a plan. Pages that are not used take no memory.
+const STACK_BYTES: usize = 64 << 20;
 
 /// A runtime with `threads` workers.
 ///
@@ -22,18 +26,20 @@ const BLOCKING_THREADS_MAX: usize = 512;
 /// not yield, no worker takes its place, and the whole node is silent. So a thread regularly wakes a worker with an
 /// empty task. That worker then waits for sockets and timers.
 ///
-/// The same thread gives the ticks by which [long computations](long_polls) leave their workers.
+/// The same thread gives the ticks by which [long computations](long_polls) leave their workers, and looks after
+/// the [`SpareThreads`].
 pub fn build(threads: usize) -> io::Result<Runtime> {
     let runtime = Builder::new_multi_thread()
         .worker_threads(threads)
-        .max_blocking_threads(BLOCKING_THREADS_MAX + long_polls::THREADS_MAX)
+        .max_blocking_threads(
+            BLOCKING_THREADS_MAX + long_polls::THREADS_MAX + SpareThreads::needed_for(threads),
+        )
         .thread_name("holdfast")
         .thread_keep_alive(IDLE_THREAD_TIME)
         .on_thread_start(crate::allocator::keep)
         .on_thread_stop(crate::allocator::release)
         .enable_all()
-        // Operators and EXPLAIN recurse once for each level of a plan. Pages that are not used take no memory.
-        .thread_stack_size(64 << 20)
+        .thread_stack_size(STACK_BYTES)
         .build()?;
     let handle = runtime.handle().clone();
     let (running, stopped) = mpsc::channel::<()>();
@@ -43,6 +49,7 @@ pub fn build(threads: usize) -> io::Result<Runtime> {
         std::future::pending::<()>().await;
     });
     let ticker = Ticker::new(threads, std::thread::available_parallelism().map_or(threads, usize::from));
+    let mut spares = SpareThreads::new(handle.clone(), threads, STACK_BYTES);
     std::thread::Builder::new().name("holdfast-wake".to_owned()).spawn(move || {
         let (mut wait, mut since_wake) = (WAKE_EVERY, Duration::ZERO);
         while stopped.recv_timeout(wait) == Err(RecvTimeoutError::Timeout) {
@@ -50,6 +57,7 @@ pub fn build(threads: usize) -> io::Result<Runtime> {
             if since_wake >= WAKE_EVERY {
                 since_wake = Duration::ZERO;
                 drop(handle.spawn(async {}));
+                spares.check();
             }
             wait = ticker.tick(wait).unwrap_or(WAKE_EVERY);
         }
