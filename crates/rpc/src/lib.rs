@@ -34,7 +34,7 @@ pub use admin::{ANSWER_BYTES_MAX, Admin, AskError, GrpcRequest, GrpcResponse, as
 pub use condition::{Condition, Trouble};
 pub use last_clocks::LastClock;
 pub use listener::serve;
-pub use network::{CallError, DiskHistory, Network, Parts, Service, Timing};
+pub use network::{CallError, DiskHistory, MEMORY_FLAG, Network, Parts, Service, Timing};
 pub use node_directory::{EarlierRuns, NodeEntry};
 pub use routes::Route;
 pub use traffic::Traffic;

@@ -51,6 +51,9 @@ use crate::versions::Versions;
 /// are the version of the packet and greeting format.
 pub(crate) const PREFACE: [u8; 8] = *b"HOLDFS\x00\x01";
 
+/// The flag with the memory limit of a node, if it has one. Nodes may differ in it. Release 0.5.0 ignores it.
+pub const MEMORY_FLAG: &str = "process-bytes";
+
 /// Handles the messages of other nodes.
 pub trait Service: Send + Sync + 'static {
     /// Answers a message. The future is dropped when the caller stops waiting for the answer. An empty answer says that
@@ -95,7 +98,7 @@ pub struct Parts {
     pub me: NodeEntry,
     /// The versions of this node.
     pub versions: Versions,
-    /// The names and values of the flags in which all nodes should agree.
+    /// The names and values of the flags in which all nodes should agree, and [`MEMORY_FLAG`].
     pub flags: Vec<(String, String)>,
     /// What the disk of this node contained when it was opened.
     pub history: Arc<dyn DiskHistory>,
@@ -131,6 +134,10 @@ pub(crate) fn removal(node: NodeId) -> String {
     )
 }
 
+fn memory_in(flags: &[(String, String)]) -> Option<u64> {
+    flags.iter().find(|(name, _)| name == MEMORY_FLAG)?.1.parse().ok()
+}
+
 impl Default for Timing {
     fn default() -> Timing {
         Timing {
@@ -162,6 +169,8 @@ pub(crate) struct Shared {
     /// For each node, the last run of its process that was refused because of its version.
     pub refused: Mutex<BTreeMap<NodeId, ProcessId>>,
     flags: Vec<(String, String)>,
+    /// The memory limit in the last greeting of each other node.
+    memory: Mutex<BTreeMap<NodeId, Option<u64>>>,
     /// For each node, the last run of its process whose flags were compared.
     compared: Mutex<BTreeMap<NodeId, ProcessId>>,
     pub history: Arc<dyn DiskHistory>,
@@ -240,6 +249,7 @@ impl Shared {
         } else {
             self.directory.met(hello.me.clone());
         }
+        self.memory.lock().insert(hello.me.node, memory_in(&flags));
         if self.compared.lock().insert(hello.me.node, hello.me.process) != Some(hello.me.process) {
             self.compare_flags(&hello.me, max_offset, &flags);
         }
@@ -249,7 +259,7 @@ impl Shared {
     /// Warns of a node with other flags. It is not refused, because a value could then not be changed node by node. Nor
     /// does the smaller `max_offset` apply here: one mistyped flag would stop all nodes.
     fn compare_flags(&self, other: &NodeEntry, max_offset: Option<Duration>, flags: &[(String, String)]) {
-        for (name, here) in &self.flags {
+        for (name, here) in self.flags.iter().filter(|(name, _)| name != MEMORY_FLAG) {
             if let Some((_, there)) = flags.iter().find(|(flag, there)| flag == name && there != here) {
                 tracing::warn!(
                     "node {} at {} has --{name} {there}, and this node has {here}. Give all nodes the same value",
@@ -409,6 +419,7 @@ impl Network {
             cluster_version: ClusterVersion::new(parts.versions.active),
             refused: Mutex::default(),
             flags: parts.flags,
+            memory: Mutex::default(),
             compared: Mutex::default(),
             history: parts.history,
             service: Arc::new(cuts::CallFilter { service: parts.service, cuts: cuts.subscribe() }),
@@ -611,6 +622,14 @@ impl Network {
     /// Takes back [`Network::forget`]: the node has returned, and may see no reason to connect again.
     pub fn recall(&self, node: NodeId) {
         self.0.shared.directory.recall(node);
+    }
+
+    /// The lowest memory limit of this node and of the listed nodes that have greeted it.
+    pub fn least_memory(&self) -> Option<u64> {
+        let (shared, nodes) = (&self.0.shared, self.nodes());
+        let memory = shared.memory.lock();
+        let others = nodes.iter().filter_map(|entry| memory.get(&entry.node).copied().flatten());
+        others.chain(memory_in(&shared.flags)).min()
     }
 
     /// All known nodes, including this one.

@@ -114,6 +114,7 @@ pub struct Config {
 impl Config {
     /// The flags in which all nodes should agree, with their values. Otherwise the behaviour of the cluster depends on
     /// the node that has a session or leads a range. Nodes of different releases compare these texts.
+    /// The memory limit travels with them.
     pub(crate) fn common_flags(&self) -> Vec<(String, String)> {
         let Limits { bytes, requests, merge_after, .. } = self.range_limits;
         let seconds = |duration: Duration| format!("{}s", duration.as_secs_f64());
@@ -126,7 +127,8 @@ impl Config {
             ("range-max-requests", requests.map_or_else(|| "unset".to_owned(), |it| it.to_string())),
             ("merge-after", seconds(merge_after)),
         ];
-        flags.map(|(name, value)| (name.to_owned(), value)).into()
+        let memory = self.process_bytes.map(|bytes| (rpc::MEMORY_FLAG, bytes.to_string()));
+        flags.into_iter().chain(memory).map(|(name, value)| (name.to_owned(), value)).collect()
     }
 
     /// The greatest number of SQL sessions.

@@ -104,7 +104,7 @@ pub use temp_room::{TempFile, TempRoom};
 pub use transaction::{Committed, FirstAttempt, Transaction, TxnOptions};
 pub use update::UpdateOptions;
 pub use view::{Pin, SharedView};
-pub use wide_rows::{PartSize, WideReadRefusal};
+pub use wide_rows::{LeastMemory, PartSize, WideReadRefusal};
 
 /// The result of an operation of a transaction.
 pub type Result<T> = std::result::Result<T, Error>;

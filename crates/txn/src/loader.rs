@@ -52,6 +52,8 @@ pub struct Loader {
     /// The bytes that were sent since the last split.
     unsplit_bytes: u64,
     has_split: bool,
+    /// See [`Loader::for_restore`].
+    is_restore: bool,
     /// The timestamp of the newest applied block, or the first error.
     outcome: Result<Timestamp, LoadError>,
 }
@@ -123,18 +125,28 @@ impl Coordinator {
             in_flight: VecDeque::new(),
             unsplit_bytes: 0,
             has_split: false,
+            is_restore: false,
             outcome,
         }
     }
 }
 
 impl Loader {
+    /// For the rows of a backup. They may be larger than the memory of the nodes allows for new rows.
+    pub fn for_restore(mut self) -> Loader {
+        self.is_restore = true;
+        self
+    }
+
     /// Adds a key. One that does not lie above the last one begins a new block.
     ///
     /// # Errors
     /// If the value is larger than a row may be, or an earlier block has failed.
     pub async fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), LoadError> {
-        self.coordinator.check_row_size(value.len())?;
+        match self.is_restore {
+            true => self.coordinator.check_stored_row_size(value.len())?,
+            false => self.coordinator.check_row_size(value.len())?,
+        }
         let follows = self.block.last_key().is_some_and(|last| last < key);
         let leaves_shard = self.block.expanded_bytes() >= CROSSING_BYTES.get()
             && self.shard_end.as_ref().is_some_and(|end| key >= end.as_bytes());

@@ -7,7 +7,7 @@ use admission::Admission;
 
 use base::version::{ClusterVersion, Version};
 
-use crate::TempRoom;
+use crate::{LeastMemory, TempRoom};
 
 /// Limits of transactions.
 #[derive(Clone, Debug)]
@@ -64,6 +64,8 @@ pub struct Settings {
     pub claims_max: usize,
     /// The cluster version, which says what requests the leaseholders know.
     pub version: ClusterVersion,
+    /// The limit of a row follows it.
+    pub least_memory: LeastMemory,
 }
 
 base::threshold! {
@@ -120,6 +122,7 @@ impl Default for Settings {
             janitor_queue_max: JANITOR_QUEUE_MAX.get(),
             claims_max: CLAIMS_MAX.get(),
             version: ClusterVersion::new(Version::NEWEST),
+            least_memory: LeastMemory::default(),
         }
     }
 }

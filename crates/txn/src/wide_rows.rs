@@ -23,12 +23,32 @@ use crate::transaction::Transaction;
 const ROW_BYTES_MAX: usize = 100 << 20;
 /// The same before cluster version 7. An older leaseholder could not resolve the intent of a larger row.
 const OLDER_ROW_BYTES_MAX: usize = (16 << 20) - (4 << 10);
+/// A row may have this part of the memory of a node. A leader holds up to 18 copies of a row while it is written.
+const MEMORY_PER_ROW: u64 = 32;
+/// Allowed with any memory. A leaseholder changes such a row without asking the gateway.
+const ROW_BYTES_ALLOWED: usize = 16 << 20;
 /// A refused part is divided by this. Each refusal has read a whole answer in vain, so halving would be slow.
 const PART_DIVISOR: usize = 8;
 
 base::threshold! {
     /// The size that each part aims at when a read of many keys is divided.
     PART_BYTES: usize = 8 << 20, Bytes "txn.read_part_bytes", drawn 128..=(16 << 10);
+}
+
+/// Tells the lowest memory limit among the nodes of the cluster, if any has one.
+#[derive(Clone)]
+pub struct LeastMemory(pub Arc<dyn Fn() -> Option<u64> + Send + Sync>);
+
+impl Default for LeastMemory {
+    fn default() -> LeastMemory {
+        LeastMemory(Arc::new(|| None))
+    }
+}
+
+impl std::fmt::Debug for LeastMemory {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("LeastMemory")
+    }
 }
 
 /// How many keys to read at once. It follows the width of the rows so far, and has no limit at first.
@@ -73,19 +93,36 @@ impl WideReadRefusal {
     }
 }
 
+fn too_big(bytes: usize, bytes_max: usize) -> datum::Error {
+    let message = format!("row is too big: size {bytes}, maximum size {bytes_max}");
+    datum::Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message)
+}
+
 impl Coordinator {
-    /// Fails with 54000 if a row is too large to be stored.
+    /// Fails with 54000 if a new row is too large to be stored, or for the memory of a node. Any node may get a replica.
     pub(crate) fn check_row_size(&self, bytes: usize) -> Result<(), Error> {
-        let too_big = |bytes_max: usize| {
-            let message = format!("row is too big: size {bytes}, maximum size {bytes_max}");
-            datum::Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message)
-        };
+        if bytes > ROW_BYTES_ALLOWED
+            && let Some(memory) = (self.settings.least_memory.0)()
+        {
+            let bytes_max =
+                usize::try_from(memory / MEMORY_PER_ROW).unwrap_or(usize::MAX).max(ROW_BYTES_ALLOWED);
+            if bytes > bytes_max && bytes_max < ROW_BYTES_MAX {
+                let hint =
+                    format!("Give each node at least {MEMORY_PER_ROW} times as much memory as the row has.");
+                return Err(Error::User(too_big(bytes, bytes_max).hint(hint)));
+            }
+        }
+        self.check_stored_row_size(bytes)
+    }
+
+    /// The same for a row that was stored before, whatever memory the nodes have now.
+    pub(crate) fn check_stored_row_size(&self, bytes: usize) -> Result<(), Error> {
         if bytes > ROW_BYTES_MAX {
-            return Err(Error::User(too_big(ROW_BYTES_MAX)));
+            return Err(Error::User(too_big(bytes, ROW_BYTES_MAX)));
         }
         if bytes > OLDER_ROW_BYTES_MAX && !self.settings.version.is_active(Version::RELEASE_0_4) {
             let hint = "Larger rows need cluster version 7. Finish the upgrade of the cluster.";
-            return Err(Error::User(too_big(OLDER_ROW_BYTES_MAX).hint(hint)));
+            return Err(Error::User(too_big(bytes, OLDER_ROW_BYTES_MAX).hint(hint)));
         }
         Ok(())
     }

@@ -24,7 +24,10 @@ impl<'a> Writer<'a> {
             shard_around: Some(catalog::Place::shard_around),
             splits: Some(LoadSplits { ranges: node.ranges.clone(), range_bytes }),
         };
-        Writer { run, loader: node.coordinator.can_load().then(|| node.coordinator.loader(options)) }
+        Writer {
+            run,
+            loader: node.coordinator.can_load().then(|| node.coordinator.loader(options).for_restore()),
+        }
     }
 
     /// With `ends_storage`, the keys of other tables may lie between these rows and the next ones.

@@ -595,6 +595,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         }
         let (commits, disk) = (txn::Settings::default(), self.engines.log.clone());
         let volume = disk.clone();
+        let network = peers.network().clone();
         let coordinator = txn::Coordinator::new(txn::Parts {
             sender: Arc::new(router.clone()),
             partition: Arc::new(router),
@@ -614,6 +615,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 commit_deadline_open: config.commit_deadline_max,
                 unavailable_max: UNAVAILABLE_MAX,
                 version: peers.network().version().clone(),
+                least_memory: txn::LeastMemory(Arc::new(move || network.least_memory())),
                 ..commits
             },
             registry: self.metrics.clone(),
