@@ -435,7 +435,8 @@ fn check_type(datum: &Datum, ty: Type) -> Result<()> {
 /// Longer keys than this are refused: 54000, as PostgreSQL does with index rows.
 pub const KEY_BYTES_MAX: usize = 64 << 10;
 
-fn check_key_size(key: &[u8]) -> Result<()> {
+/// Fails with 54000 if a key is longer than [`KEY_BYTES_MAX`].
+pub fn check_key_size(key: &[u8]) -> Result<()> {
     if key.len() > KEY_BYTES_MAX {
         return Err(Error::new(
             sqlstate::PROGRAM_LIMIT_EXCEEDED,

@@ -103,6 +103,8 @@ impl Session {
         values: &[Vec<Expr>],
     ) -> Result<Batch> {
         let splits = self.split_keys(of, values)?;
+        // Not for UNSPLIT: earlier releases have accepted longer keys.
+        splits.iter().try_for_each(|key| datum::row::check_key_size(key.as_bytes()))?;
         // Each split waits for the election in the range that the last one has made. So many keys are taken in lanes: the
         // first step makes a range for each lane, and each further one splits all of these at once.
         let lane_keys = splits.len().div_ceil(SPLIT_LANES).max(LANE_KEYS_MIN);
