@@ -480,6 +480,11 @@ impl Snapshot {
         }
     }
 
+    /// Whether a stored table has this version. It notes no lookup, so no plan and no DDL may depend on the answer.
+    pub fn has_table_version(&self, id: DescriptorId, version: u64) -> bool {
+        matches!(self.descriptors.get(&id), Some(Descriptor::Table(table)) if table.version == version)
+    }
+
     /// A table or view by name, including virtual tables.
     pub fn table(&self, schema: DescriptorId, name: &str) -> Option<&Arc<TableDescriptor>> {
         match self.relation(schema, name) {

@@ -71,6 +71,7 @@ impl Node {
         Box::pin(async move {
             loop {
                 tokio::time::sleep(ROUND).await;
+                self.layouts.forget_outdated();
                 if let Err(error) = self.analyze_changed_tables().await {
                     tracing::debug!(code = error.code(), "cannot update the statistics of tables now");
                 }

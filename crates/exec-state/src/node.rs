@@ -286,6 +286,7 @@ impl Node {
         );
         waits.add_holders(Arc::<Manager>::downgrade(&advisory));
         let catalog = StoredCatalog::new(&parts.coordinator, &parts.env);
+        let layouts = LayoutCache::new(catalog.clone(), parts.memory.bytes_max());
         let barriers = Arc::new(StoredBarriers::new(catalog.clone()));
         let table_locks = table_locks::Manager::new(table_locks::Parts {
             node: parts.coordinator.node(),
@@ -327,7 +328,7 @@ impl Node {
             version: parts.version,
             started,
             sole: AtomicBool::new(false),
-            layouts: LayoutCache::default(),
+            layouts,
             last_zones: Default::default(),
             counters,
             statement_stats: StatementStats::new(started),
