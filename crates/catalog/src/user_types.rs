@@ -166,7 +166,14 @@ pub(crate) fn row_definition(table: &TableDescriptor, shown: String) -> Composit
     let field = |c: &ColumnDescriptor| Field { id: c.id, name: c.name.as_str().into(), ty: c.ty };
     let fields = table.columns.iter().filter(|column| !column.hidden).map(field).collect();
     let (oid, array_oid) = (ROW_TYPE_BIT | table.id.0, ROW_ARRAY_BITS | table.id.0);
-    CompositeDefinition { oid, array_oid, name: table.name.clone(), shown, fields, field_oids: Vec::new() }
+    CompositeDefinition {
+        oid,
+        array_oid,
+        name: table.name.clone(),
+        shown,
+        fields,
+        field_oids: Arc::default(),
+    }
 }
 
 /// Looks at each descriptor only once, however often the types contain each other.
@@ -215,7 +222,7 @@ impl<'s> Resolver<'s> {
             TypeKind::Composite(composite) => {
                 let (oid, array_oid, name) =
                     (descriptor.id.0, descriptor.array_id.0, descriptor.name.clone());
-                let (fields, field_oids) = (composite.fields.clone(), Vec::new());
+                let (fields, field_oids) = (composite.fields.as_slice().into(), Arc::default());
                 self.complete(CompositeDefinition { oid, array_oid, name, shown, fields, field_oids })
             }
         }
@@ -226,10 +233,11 @@ impl<'s> Resolver<'s> {
     }
 
     fn complete(&mut self, mut definition: CompositeDefinition) -> Type {
-        for field in &mut definition.fields {
+        for field in Arc::make_mut(&mut definition.fields) {
             field.ty.ty = self.present(field.ty.ty);
-            definition.field_oids.push(self.snapshot.type_oid(field.ty));
         }
+        definition.field_oids =
+            definition.fields.iter().map(|field| self.snapshot.type_oid(field.ty)).collect();
         definition.intern()
     }
 }

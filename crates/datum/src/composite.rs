@@ -4,6 +4,7 @@
 //! is never reused. So a stored value stays readable when fields are added, dropped or renamed.
 //!
 //! Definitions live as long as the process, like those of [`crate::enums`]. Equal definitions are kept once.
+//! Types with equal fields share them, such as the row types of a temporary table that is created again and again.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -51,10 +52,10 @@ pub struct CompositeDefinition {
     /// What SQL calls it: quoted where it must be, and with its schema unless that is `public`.
     pub shown: String,
     /// Its fields in their order.
-    pub fields: Vec<Field>,
+    pub fields: Arc<[Field]>,
     /// The OIDs of the fields' types in pg_type, which are those of domains where the fields have such. If it is empty,
     /// the binary format has the OIDs of the base types.
-    pub field_oids: Vec<u32>,
+    pub field_oids: Arc<[u32]>,
 }
 
 /// A composite type. It lives as long as the process, and equals other versions of the same type.
@@ -68,33 +69,69 @@ pub struct CompositeType {
     facts: OnceLock<TypeFacts>,
 }
 
-/// Tells definitions apart. Versions of a field's type are equal as types, so the address of its facts is added.
-type Identity = (u32, Vec<u32>, String, Vec<(u32, SmolStr, u32, (i32, u32), usize)>);
+/// The fields of a definition, and their OIDs.
+#[derive(Clone)]
+struct Shape(Arc<[Field]>, Arc<[u32]>);
 
-static KNOWN: LazyLock<Mutex<BTreeMap<(u32, Identity), &'static CompositeType>>> =
-    LazyLock::new(Mutex::default);
+impl Shape {
+    /// Versions of a field's type are equal as types, so the address of its facts is added.
+    fn identity(&self) -> impl Iterator<Item = (u32, &str, u32, i32, Option<(u32, &str)>, usize)> {
+        self.0.iter().map(|f| {
+            // The default collation has one OID in all databases.
+            let collation = f.ty.collation.map(|own| (own.oid(), own.rules().tag()));
+            let version = std::ptr::from_ref(f.ty.ty.facts()).addr();
+            (f.id, f.name.as_str(), f.ty.ty.oid(), f.ty.typmod, collation, version)
+        })
+    }
+}
+
+impl PartialEq for Shape {
+    fn eq(&self, other: &Shape) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Shape {}
+
+impl PartialOrd for Shape {
+    fn partial_cmp(&self, other: &Shape) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for Shape {
+    fn cmp(&self, other: &Shape) -> Ordering {
+        self.1.cmp(&other.1).then_with(|| self.identity().cmp(other.identity()))
+    }
+}
+
+/// The types of one shape.
+struct SameShape {
+    shape: Shape,
+    names: Arc<[SmolStr]>,
+    /// By their OIDs and the name that SQL shows.
+    types: BTreeMap<(u32, u32, String), &'static CompositeType>,
+}
+
+static KNOWN: LazyLock<Mutex<BTreeMap<Shape, SameShape>>> = LazyLock::new(Mutex::default);
 
 impl CompositeDefinition {
     /// The type of this definition.
-    pub fn intern(self) -> Type {
-        let field = |f: &Field| {
-            let modifiers = (f.ty.typmod, f.ty.collation.map_or(0, |own| own.oid()));
-            (f.id, f.name.clone(), f.ty.ty.oid(), modifiers, std::ptr::from_ref(f.ty.ty.facts()).addr())
-        };
-        let key = (
-            self.oid,
-            (
-                self.array_oid,
-                self.field_oids.clone(),
-                self.shown.clone(),
-                self.fields.iter().map(field).collect(),
-            ),
-        );
+    pub fn intern(mut self) -> Type {
+        let shape = Shape(self.fields.clone(), self.field_oids.clone());
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        Type::Composite(known.entry(key).or_insert_with(|| {
+        let SameShape { shape, names, types } = known.entry(shape).or_insert_with_key(|shape| SameShape {
+            shape: shape.clone(),
+            names: shape.0.iter().map(|field| field.name.clone()).collect(),
+            types: BTreeMap::new(),
+        });
+        self.fields = shape.0.clone();
+        self.field_oids = shape.1.clone();
+        let key = (self.oid, self.array_oid, self.shown.clone());
+        Type::Composite(types.entry(key).or_insert_with(|| {
             let nested = || self.fields.iter().filter_map(|field| field.ty.ty.innermost().composite());
             let made = CompositeType {
-                names: self.fields.iter().map(|field| field.name.clone()).collect(),
+                names: Arc::clone(names),
                 depth: 1 + nested().map(|inner| inner.depth).max().unwrap_or(0),
                 all_fields: nested().fold(self.fields.len(), |n, inner| n.saturating_add(inner.all_fields)),
                 has_domains: self.fields.iter().any(|field| field.ty.has_domains()),

@@ -8,8 +8,10 @@
 //! are added nor when the value is renamed. Only text and binary formats need the names. They are in the type:
 //! [`crate::Type::Enum`] points to the catalog's current definition.
 //!
-//! A [`crate::Type`] is `Copy`, so definitions live as long as the process. Equal definitions are kept once. Each
-//! change of an enum type adds one more copy of its names.
+//! A [`crate::Type`] is `Copy`, so definitions live as long as the process. Equal definitions are kept once, and
+//! different ones share most of their names ([`EnumLabels`]).
+
+mod labels;
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -19,6 +21,7 @@ use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 
 use smol_str::SmolStr;
 
+pub use self::labels::EnumLabels;
 use crate::error::{Error, Result, sqlstate};
 use crate::types::{Type, TypeFacts};
 
@@ -49,7 +52,7 @@ pub struct EnumDefinition {
     /// What SQL calls it: quoted where it must be, and with its schema unless that is `public`.
     pub shown: String,
     /// Its values in their order.
-    pub labels: Vec<EnumLabel>,
+    pub labels: EnumLabels,
 }
 
 /// An enum type. It lives as long as the process, and equals other versions of the same type.
@@ -61,7 +64,7 @@ pub struct EnumType {
 /// All definitions that this process has seen.
 #[derive(Default)]
 struct EnumRegistry {
-    all: BTreeMap<EnumDefinition, &'static EnumType>,
+    all: BTreeMap<&'static EnumDefinition, &'static EnumType>,
     /// By OID: the type, or that of its arrays.
     latest: BTreeMap<u32, Type>,
 }
@@ -72,12 +75,12 @@ impl EnumDefinition {
     /// The type of this definition.
     pub fn intern(self) -> Type {
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        let found = match known.all.get(&self) {
-            Some(found) => *found,
+        let found = match known.all.get::<EnumDefinition>(&self).copied() {
+            Some(found) => found,
             None => {
-                let made = EnumType { definition: self.clone(), facts: OnceLock::new() };
+                let made = EnumType { definition: self, facts: OnceLock::new() };
                 let made: &'static EnumType = Box::leak(Box::new(made));
-                known.all.insert(self, made);
+                known.all.insert(&made.definition, made);
                 made
             }
         };
@@ -102,14 +105,13 @@ impl EnumType {
     }
 
     /// Its values in their order.
-    pub fn labels(&self) -> &[EnumLabel] {
+    pub fn labels(&self) -> &EnumLabels {
         &self.definition.labels
     }
 
     /// The name of the value of a rank.
     pub fn name_of(&self, rank: i64) -> Option<&str> {
-        let found = self.labels().binary_search_by_key(&rank, |label| label.rank).ok()?;
-        Some(&self.labels()[found].name)
+        Some(self.labels().with_rank(rank)?.name.as_str())
     }
 
     /// The rank of a value by its name: 22P02 if there is none.

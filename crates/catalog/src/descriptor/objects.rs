@@ -156,9 +156,9 @@ impl TypeDescriptor {
             TypeKind::Domain(domain) => return domain.base.ty,
             TypeKind::Range(range) => return range.ty(self.identity(shown), None),
             TypeKind::Composite(composite) => {
-                let (name, fields) = (self.name.clone(), composite.fields.clone());
+                let (name, fields) = (self.name.clone(), composite.fields.as_slice().into());
                 return CompositeDefinition {
-                    field_oids: Vec::new(),
+                    field_oids: Default::default(),
                     oid: self.id.0,
                     array_oid: self.array_id.0,
                     name,

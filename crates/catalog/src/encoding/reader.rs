@@ -143,8 +143,13 @@ impl<'a> Reader<'a> {
             return Err(unknown(id));
         }
         let name = format!("type {id}");
-        let bare =
-            EnumDefinition { oid: id, array_oid: array_id, shown: name.clone(), name, labels: Vec::new() };
+        let bare = EnumDefinition {
+            oid: id,
+            array_oid: array_id,
+            shown: name.clone(),
+            name,
+            labels: Default::default(),
+        };
         let ty = bare.intern();
         if u64::from(oid) == ENUM { Ok(ty) } else { ty.array_of().ok_or_else(|| unknown(id)) }
     }

@@ -143,12 +143,12 @@ impl Reader<'_> {
         let (oid, array_oid) = (self.small()?, self.small()?);
         let name = format!("type {oid}");
         let ty = CompositeDefinition {
-            field_oids: Vec::new(),
+            field_oids: Default::default(),
             oid,
             array_oid,
             shown: name.clone(),
             name,
-            fields: Vec::new(),
+            fields: Default::default(),
         }
         .intern();
         let ty = if marker == COMPOSITE { Some(ty) } else { ty.array_of() };

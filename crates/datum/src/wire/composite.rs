@@ -11,11 +11,11 @@ pub(super) fn put(definition: &CompositeDefinition, out: &mut Vec<u8>) {
     (definition.oid, definition.array_oid, definition.name.clone()).put(out);
     definition.shown.put(out);
     definition.fields.len().put(out);
-    for field in &definition.fields {
+    for field in definition.fields.iter() {
         (field.id, field.name.clone(), field.ty.typmod).put(out);
         field.ty.ty.put(out);
     }
-    definition.field_oids.put(out);
+    super::put_list::<u32>(&definition.field_oids, out);
 }
 
 /// `depth` is the number of types around this one. Each level of composite types can have an array type between.
@@ -30,5 +30,13 @@ pub(super) fn take(input: &mut &[u8], depth: usize) -> Decoded<CompositeDefiniti
         let (id, name, typmod) = Wire::take(input)?;
         fields.push(Field { id, name, ty: ColumnType::with_typmod(take_type(input, depth + 1)?, typmod) });
     }
-    Ok(CompositeDefinition { oid, array_oid, name, shown, fields, field_oids: Wire::take(input)? })
+    let field_oids: Vec<u32> = Wire::take(input)?;
+    Ok(CompositeDefinition {
+        oid,
+        array_oid,
+        name,
+        shown,
+        fields: fields.into(),
+        field_oids: field_oids.into(),
+    })
 }

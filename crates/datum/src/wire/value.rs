@@ -72,12 +72,14 @@ impl Wire for EnumDefinition {
     fn put(&self, out: &mut Vec<u8>) {
         (self.oid, self.array_oid, self.name.clone()).put(out);
         self.shown.put(out);
-        put_list(&self.labels, out);
+        put_list(&self.labels.iter().cloned().collect::<Vec<EnumLabel>>(), out);
     }
 
     fn take(input: &mut &[u8]) -> Decoded<EnumDefinition> {
         let (oid, array_oid, name) = Wire::take(input)?;
-        Ok(EnumDefinition { oid, array_oid, name, shown: Wire::take(input)?, labels: Wire::take(input)? })
+        let shown = Wire::take(input)?;
+        let labels: Vec<EnumLabel> = Wire::take(input)?;
+        Ok(EnumDefinition { oid, array_oid, name, shown, labels: labels.into_iter().collect() })
     }
 }
 

@@ -150,7 +150,7 @@ impl IdMap {
             Type::Enum(old) => {
                 let TypeIdentity { oid, array_oid, name, shown } =
                     identity(old.definition().oid, old.definition().array_oid);
-                EnumDefinition { oid, array_oid, name, shown, labels: Vec::new() }.intern()
+                EnumDefinition { oid, array_oid, name, shown, labels: Default::default() }.intern()
             }
             Type::Composite(old) => {
                 let TypeIdentity { oid, array_oid, name, shown } =
@@ -160,8 +160,8 @@ impl IdMap {
                     array_oid,
                     name,
                     shown,
-                    fields: Vec::new(),
-                    field_oids: Vec::new(),
+                    fields: Default::default(),
+                    field_oids: Default::default(),
                 }
                 .intern()
             }
