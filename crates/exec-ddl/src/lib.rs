@@ -198,7 +198,7 @@ impl Ddl<'_> {
             }
             self.restore_region_type(statement).await?;
             self.follow_statistics(&began.catalog, written)?;
-            self.follow_row_types(&began.catalog, statement).await?;
+            self.follow_row_types(&began.catalog, written, statement).await?;
             let before = began.catalog.snapshot.clone();
             self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));
             self.lock_changed(&began, written, statement).await?;

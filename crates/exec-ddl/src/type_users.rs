@@ -86,14 +86,18 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// After a statement: handles the users of the row types of the tables and views that it has changed or dropped.
+    /// After a statement: handles the users of the row types of the tables and views that it has changed or dropped. Its
+    /// writes begin at position `first` of the transaction's.
     pub(super) async fn follow_row_types(
         &mut self,
         before: &SessionCatalog,
+        first: usize,
         statement: &Statement,
     ) -> Result<()> {
         let existed = |id| before.snapshot.table_by_id(id);
-        let tables: Vec<&Arc<TableDescriptor>> = self.tx.changed().filter_map(existed).collect();
+        let written: BTreeSet<DescriptorId> =
+            self.tx.written_descriptors().iter().skip(first).copied().collect();
+        let tables: Vec<&Arc<TableDescriptor>> = written.into_iter().filter_map(existed).collect();
         for old in tables.into_iter().filter(|old| old.database == before.database) {
             let Some(new) = self.catalog().table_by_id(old.id) else {
                 let cascade = match statement {

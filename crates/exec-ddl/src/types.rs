@@ -60,9 +60,10 @@ impl Ddl<'_> {
         }
         self.type_is_free(schema, &name.name)?;
         let mut made: Vec<LabelDescriptor> = Vec::with_capacity(labels.len());
+        let mut seen = std::collections::BTreeSet::new();
         for ((label, rank), place) in labels.iter().zip(first_ranks()).zip(1_u16..) {
             check_label(label)?;
-            if made.iter().any(|other| other.name == *label) {
+            if !seen.insert(label) {
                 return Err(Error::new(
                     sqlstate::UNIQUE_VIOLATION,
                     "duplicate key value violates unique constraint \"pg_enum_typid_label_index\"",
