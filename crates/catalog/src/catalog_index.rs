@@ -78,6 +78,20 @@ impl CatalogIndex {
         }
     }
 
+    /// For an enum of which nothing else has changed. Only the values between the equal ends of the two lists are touched.
+    pub fn replace_labels(&mut self, id: DescriptorId, old: &[LabelDescriptor], new: &[LabelDescriptor]) {
+        let is_same = |(old, new): &(&LabelDescriptor, &LabelDescriptor)| old.oid == new.oid;
+        let front = old.iter().zip(new).take_while(is_same).count();
+        let (old, new) = (&old[front..], &new[front..]);
+        let back = old.iter().rev().zip(new.iter().rev()).take_while(is_same).count();
+        for label in &old[..old.len() - back] {
+            self.entries.remove(&(Entry::Part(label.oid), id));
+        }
+        for label in &new[..new.len() - back] {
+            self.entries.insert((Entry::Part(label.oid), id));
+        }
+    }
+
     /// The descriptors with an entry, by id.
     pub fn find(&self, entry: Entry) -> impl Iterator<Item = DescriptorId> {
         let from = self.entries.range((entry, DescriptorId(0))..);

@@ -82,6 +82,15 @@ impl Snapshot {
 
     /// Adds a descriptor, or replaces the one with the same id.
     pub fn put(&mut self, id: DescriptorId, mut descriptor: Descriptor) {
+        if let (Some(Descriptor::Type(old)), Descriptor::Type(new)) = (self.descriptors.get(&id), &descriptor)
+            && old.is_same_apart_from_labels(new)
+            && self.types.get(&(new.schema, new.name.clone())) == Some(&id)
+        {
+            // Otherwise each ADD VALUE would index all values again.
+            self.index.replace_labels(id, &old.labels, &new.labels);
+            self.descriptors.insert(id, descriptor);
+            return;
+        }
         self.remove(id);
         if let Descriptor::Table(table) = &mut descriptor {
             self.settle_types(table);

@@ -26,6 +26,10 @@ impl Ddl<'_> {
     pub(super) fn put_type(&mut self, ty: TypeDescriptor) -> Result<()> {
         let ty = Arc::new(ty);
         self.put(ty.id, Descriptor::Type(ty.clone()))?;
+        if ty.kind == TypeKind::Enum {
+            // It has no parts to check, and the process would keep a definition that nothing may ever use.
+            return Ok(());
+        }
         let own = self.catalog().column_type_of(&ty);
         if self.catalog().base_type(own).domain().is_some() {
             return Err(too_complex(&ty.name));

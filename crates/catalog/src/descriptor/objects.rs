@@ -149,6 +149,15 @@ pub struct LabelDescriptor {
 }
 
 impl TypeDescriptor {
+    /// Whether both are one enum, and differ at most in their values.
+    pub(crate) fn is_same_apart_from_labels(&self, other: &TypeDescriptor) -> bool {
+        let TypeDescriptor { id, array_id, database, schema, name, owner, labels: _, kind } = self;
+        matches!((kind, &other.kind), (TypeKind::Enum, TypeKind::Enum))
+            && (*id, *array_id, *database, *schema)
+                == (other.id, other.array_id, other.database, other.schema)
+            && (name, owner) == (&other.name, &other.owner)
+    }
+
     /// The type of its values, with the name that SQL shows. That of a domain is its base type.
     pub fn ty(&self, shown: String) -> Type {
         match &self.kind {
