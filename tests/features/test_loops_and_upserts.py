@@ -17,6 +17,9 @@ SCHEMA = """
     CREATE TABLE named (id serial PRIMARY KEY, item int UNIQUE, amount int);
     CREATE TABLE sale (id int PRIMARY KEY, item int, kind text);
     CREATE TABLE log (id serial PRIMARY KEY, item int);
+    -- A value in order costs a round trip.
+    ALTER SEQUENCE log_id_seq CACHE 32;
+    ALTER SEQUENCE named_id_seq CACHE 32;
     CREATE TABLE done (id int PRIMARY KEY);
     INSERT INTO item SELECT g, g FROM generate_series(1, 100) g;
     INSERT INTO total SELECT g, g FROM generate_series(1, 100) g;

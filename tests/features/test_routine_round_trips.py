@@ -65,6 +65,8 @@ SCHEMA = """
     CREATE TRIGGER is_open AFTER INSERT ON entry FOR EACH ROW EXECUTE FUNCTION is_open();
     CREATE TABLE sale (id int PRIMARY KEY, item int, basket int REFERENCES basket, amount int);
     CREATE TABLE sale_log (id serial PRIMARY KEY, item int);
+    -- A value in order costs a round trip.
+    ALTER SEQUENCE sale_log_id_seq CACHE 32;
     CREATE FUNCTION count_sale() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
         IF NEW.amount = -1 THEN PERFORM pg_advisory_xact_lock(7);
         ELSIF NEW.amount = -2 THEN PERFORM FROM gate FOR UPDATE;

@@ -1,4 +1,4 @@
-"""Sequences with CACHE 1 give their values in the order of the calls, through all nodes (SQ1 to SQ8)."""
+"""Sequences with CACHE 1 give their values in the order of the calls, through all nodes (SQ1 to SQ9)."""
 
 import contextlib
 import itertools
@@ -20,9 +20,9 @@ SEQUENCE = "'orders_id_seq'"
 
 @contextlib.contextmanager
 def shop(nodes, name):
-    """A session at each node, in a database with the switch and the table `orders`."""
+    """A session at each node, in a database with the table `orders`."""
     eventually(lambda: all(node.metrics()["holdfast_cluster_version"] >= 8 for node in nodes))
-    psql(nodes[0].url(name), "-c", f"ALTER DATABASE {name} SET compatibility = 'postgresql-18'", "-c", ORDERS)
+    psql(nodes[0].url(name), "-c", ORDERS)
     with contextlib.ExitStack() as stack:
         yield [stack.enter_context(psycopg.connect(node.url(name), autocommit=True)) for node in nodes]
 
@@ -91,8 +91,10 @@ def test_an_older_transaction_follows_a_restart(sessions):
 
 
 @pytest.mark.parametrize("restart", ["ALTER SEQUENCE orders_id_seq RESTART", "TRUNCATE orders RESTART IDENTITY"])
-def test_a_call_at_another_node_waits_for_an_open_restart(sessions, restart):
+@pytest.mark.parametrize("cache", [1, 32])
+def test_a_call_at_another_node_waits_for_an_open_restart(sessions, restart, cache):
     restarting, impatient, patient = sessions
+    restarting.execute(f"ALTER SEQUENCE orders_id_seq CACHE {cache}")
     draw = f"SELECT nextval({SEQUENCE})"
     assert value(patient, draw) == 1
     impatient.execute("SET lock_timeout = '300ms'")
@@ -102,7 +104,7 @@ def test_a_call_at_another_node_waits_for_an_open_restart(sessions, restart):
         with pytest.raises(psycopg.errors.LockNotAvailable):
             impatient.execute(draw)
         assert value(restarting, draw) == 1 and not waiting.done()
-    assert [waiting.result(), value(restarting, draw)] == [2, 3]
+    assert [waiting.result(), value(restarting, draw)] == ([2, 3] if cache == 1 else [33, 2])
 
 
 def test_a_new_increment_acts_at_once(sessions):
@@ -111,7 +113,7 @@ def test_a_new_increment_acts_at_once(sessions):
     assert [order(session) for session in sessions] == [11, 21, 31]
 
 
-def test_a_larger_cache_and_a_session_without_the_switch_take_blocks(sessions):
+def test_only_a_larger_cache_takes_blocks(sessions):
     def are_in_order():
         keys = [order(session) for session in sessions * 2]
         return keys == sorted(keys)
@@ -121,9 +123,7 @@ def test_a_larger_cache_and_a_session_without_the_switch_take_blocks(sessions):
     sessions[1].execute("ALTER SEQUENCE orders_id_seq CACHE 1")
     assert are_in_order()
     for session in sessions:
-        session.execute("SET compatibility = 'holdfast'")
-    assert not are_in_order()
-    sessions[2].execute("ALTER SEQUENCE orders_id_seq ORDER")
+        session.execute("SET compatibility = 'postgresql-18'")
     assert are_in_order()
 
 
@@ -183,6 +183,18 @@ def test_a_kill_of_the_serving_node_leaves_only_a_gap_and_a_stop_leaves_none(clu
         near.close()
         assert serving.stop() == 0
         assert [order(first), order(second)] == [last + 1, last + 2]
+
+
+@pytest.mark.long
+def test_setval_replaces_a_serving_node_that_has_just_been_cut_off(cluster):
+    nodes = cluster(3, partitions=True)
+    nodes.await_replicas()
+    leader = nodes.leader()
+    serving, other = (node for node in nodes if node is not leader)
+    serving.sql("CREATE SEQUENCE s; SELECT nextval('s')")
+    assert other.sql("SELECT nextval('s')") == [(2,)]
+    nodes.network.isolate(serving)
+    assert other.sql("SELECT setval('s', 70), nextval('s')") == [(70, 71)]
 
 
 @pytest.mark.long

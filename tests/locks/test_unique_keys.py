@@ -129,7 +129,7 @@ def test_an_insert_in_a_block_sends_one_read(fresh_node):
 @pytest.mark.parametrize("change", ["SELECT setval('s', 5000, false)", "ALTER SEQUENCE s RESTART 5000"])
 def test_a_change_of_a_sequence_reaches_the_cached_values_of_all_nodes(urls, change):
     sessions = [psycopg.connect(url, autocommit=True) for url in urls]
-    sessions[0].execute("CREATE SEQUENCE s")
+    sessions[0].execute("CREATE SEQUENCE s CACHE 32")
     assert all(c.execute("SELECT nextval('s') < 5000").fetchone() == (True,) for c in sessions)
     sessions[1].execute(change)
     assert all(c.execute("SELECT nextval('s') >= 5000").fetchone() == (True,) for c in sessions)

@@ -207,7 +207,8 @@ def test_a_parent_that_moves_and_a_new_child_wait_for_each_other_at_their_statem
 def test_serial_keys_are_unique_whatever_has_given_the_value_before(clients):
     eu, us, asia = clients
     insert = "INSERT INTO t DEFAULT VALUES RETURNING id"
-    eu("CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (2)")
+    # These regions are near, so the sequence would give no blocks by itself.
+    eu("CREATE TABLE t (id serial PRIMARY KEY); ALTER SEQUENCE t_id_seq CACHE 32; INSERT INTO t VALUES (2)")
     eu(f"ALTER TABLE t SET {BY_ROW}")
     us("SET enforce_home_region = on")
     assert us(insert) == [(1,)]
@@ -226,7 +227,7 @@ def test_serial_keys_are_unique_whatever_has_given_the_value_before(clients):
 @pytest.mark.parametrize("key", ["bigserial", "uuid DEFAULT gen_random_uuid()"])
 def test_a_new_key_that_a_client_passes_on_before_its_commit(clients, key, level):
     eu, us, asia = clients
-    eu(f"CREATE TABLE t (id {key} PRIMARY KEY, n int UNIQUE) {BY_ROW}")
+    eu(f"CREATE TABLE t (id {key} PRIMARY KEY, n int UNIQUE) {BY_ROW}; ALTER SEQUENCE IF EXISTS t_id_seq CACHE 32")
     eu.use_level(level)
     eu("BEGIN")
     [(new,)] = eu("INSERT INTO t DEFAULT VALUES RETURNING id")

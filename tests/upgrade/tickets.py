@@ -32,6 +32,7 @@ class Tickets:
         """Two values at each node, in turn."""
         with contextlib.ExitStack() as stack:
             sessions = [stack.enter_context(member.connect()) for member in self.members]
+            # A node of 0.5.0 needs this for the order.
             for session in sessions:
                 session.execute("SET compatibility = 'postgresql-18'")
             return [session.execute("SELECT nextval('ticket')").fetchall()[0][0] for session in sessions * 2]

@@ -24,6 +24,7 @@
 //!   02 a w <node>                  sessions of the node that wait for advisory locks, and the locks that they hold
 //!   02 a x <name>                  an external connection
 //!   02 a n <node>                  the last heartbeat of a gateway node with temporary schemas
+//!   02 c Q                         the sequences that were last set or altered
 //!   02 c a <node>                  the fence of a node's advisory locks, which the commits of their holders validate
 //!   02 c b <table> …               the barriers of strong locks on a table
 //!   02 c d <id>                    a descriptor (database, schema, table, sequence, role …)
@@ -281,6 +282,12 @@ pub fn sequence(id: DescriptorId) -> Key {
 /// Which node serves the ordered sequences. It lies before their states, and no sequence has its id.
 pub fn sequence_server() -> Key {
     sequence(DescriptorId(0))
+}
+
+/// The sequences that were last set or altered. The key lies in the range of the catalog, which each region can read, and
+/// below all keys that transactions read there.
+pub fn sequence_changes() -> Key {
+    Key::from(system(b'Q', 0))
 }
 
 /// The greatest value that a sequence has given as fresh (MR11). It outlasts restarts of the sequence.

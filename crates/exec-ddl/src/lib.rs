@@ -98,6 +98,8 @@ pub struct Ddl<'s> {
     pub state: StatementState,
     /// The tables whose rows the statement has truncated or dropped.
     pub destroyed: Vec<DescriptorId>,
+    /// The sequences that it has locked and restarted.
+    pub restarted: Vec<DescriptorId>,
     /// What the statement reads of the catalog is noted while this exists.
     pub _recording: Option<Recording>,
 }
@@ -203,6 +205,7 @@ impl Ddl<'_> {
             self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));
             self.lock_changed(&began, written, statement).await?;
             self.lock_destroyed().await?;
+            self.fence_restarts().await?;
             self.cx().keep_notifications();
             Ok(tag.to_owned())
         })

@@ -150,7 +150,7 @@ impl Ddl<'_> {
         // The values that the nodes have cached follow the old definition.
         self.node.sequences.give_back(sequence).await?;
         if !self.is_temporary(sequence.schema) {
-            self.node.forget_sequence_elsewhere(sequence.counter).await;
+            self.node.forget_sequence_elsewhere(sequence.counter).await?;
         }
         if next.min > sequence.min || next.max < sequence.max {
             require_within_bounds(&next, self.node.sequences.state(sequence).await?.last)?;
@@ -165,7 +165,9 @@ impl Ddl<'_> {
         next: i64,
     ) -> Result<()> {
         let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut self.tx };
-        Box::pin(locker.lock_sequence_to_restart(sequence.id)).await?;
+        if Box::pin(locker.lock_sequence_to_restart(sequence.id)).await? {
+            self.restarted.push(sequence.id);
+        }
         // During an upgrade, the nodes of the first release use the state under the id of the sequence.
         if self.node.version.is_active(base::version::Version::PLACEMENT) {
             self.discard(base::Span::point(catalog::keys::sequence(sequence.counter)));
@@ -176,6 +178,16 @@ impl Ddl<'_> {
             self.begin_sequence_at(sequence.counter, next).await?;
         }
         self.put(sequence.id, Descriptor::Sequence(Arc::new(sequence)))
+    }
+
+    /// At the end of a statement: see [`Locker::fence_restarts`].
+    pub(super) async fn fence_restarts(&mut self) -> Result<()> {
+        let sequences = std::mem::take(&mut self.restarted);
+        if sequences.is_empty() {
+            return Ok(());
+        }
+        let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut self.tx };
+        Box::pin(locker.fence_restarts(&sequences)).await
     }
 
     /// Stores the next value of a sequence's counter. A replay of the transaction does not do it again.

@@ -95,8 +95,15 @@ impl Ddl<'_> {
         let state = StatementState::new(params.clone(), session.clone(), memory.clone(), calls, *work_mem);
         let mut slot = Some(tx);
         let tx = TxHandle::alone(&mut slot)?;
-        let mut ddl =
-            Ddl { node: self.node, shared: self.shared, tx, state, destroyed: Vec::new(), _recording: None };
+        let mut ddl = Ddl {
+            node: self.node,
+            shared: self.shared,
+            tx,
+            state,
+            destroyed: Vec::new(),
+            restarted: Vec::new(),
+            _recording: None,
+        };
         ddl.check_constraint(table, name).await
     }
 

@@ -52,7 +52,8 @@ pub trait Gateways: Announcer {
     /// Resets statement statistics at all other nodes. Returns those that have not answered.
     fn reset_statements(&self, filter: StatementKey) -> BoxFuture<'_, Vec<NodeId>>;
 
-    /// Makes all other nodes drop their cached values of the sequence with this counter. Waits for those that answer.
+    /// Below cluster version 9: makes all other nodes drop their cached values of the sequence with this counter. Waits
+    /// for those that answer.
     fn forget_sequence(&self, counter: u32) -> BoxFuture<'_, ()>;
 
     /// The jobs of the other nodes, and those that the SQL layer of this node does not know.

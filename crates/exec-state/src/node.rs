@@ -407,7 +407,7 @@ impl Node {
     /// timestamp at which this node relied on the lease; `None` if that is unknown.
     pub fn give_back<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Option<Timestamp>> {
         Box::pin(async move {
-            let leased = [&self.catalog.version, self.sequences.appointment()];
+            let leased = [&self.catalog.version, self.sequences.appointment(), self.sequences.changes_key()];
             let found = leased.iter().position(|leased| leased.key() == key)?;
             leased[found].give_back().await
         })

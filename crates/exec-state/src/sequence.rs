@@ -3,11 +3,13 @@
 //!
 //! `nextval` is evaluated without waiting: [`Sequences::draw`] returns a reserved value, or `None`. Then the caller
 //! reserves the next block ([`Sequences::fetch`]). If other regions are far, that would take long. A node then
-//! reserves larger blocks, each before the last one is used up.
+//! reserves larger blocks, each before the last one is used up. A change of the sequence makes the blocks of all nodes
+//! void (module `changes`).
 //!
 //! Calls that must be in order on all nodes use no blocks. They ask the one node that is the sequence server (modules
 //! `client` and `server`). While that holds values of a sequence, all other work on the sequence goes through it too.
 
+mod changes;
 mod client;
 mod messages;
 mod record;
@@ -19,6 +21,7 @@ use std::time::Duration;
 use base::env::Env;
 use base::map::HashMap;
 use base::metrics::Registry;
+use base::version::Version;
 use catalog::{DescriptorId, SequenceDescriptor, Snapshot, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
@@ -26,6 +29,7 @@ use parking_lot::Mutex;
 use proto::BoxFuture;
 use txn::{Coordinator, LeasedKey, Transaction, TxnOptions};
 
+use self::changes::Changes;
 use self::client::Client;
 pub use self::messages::{NoReply, Reply, Request, SequencePeers};
 use self::record::Record;
@@ -76,6 +80,7 @@ pub struct Sequences {
     /// Which of the values need no check in other regions.
     pub fresh: FreshValues,
     client: Arc<Client>,
+    changes: Changes,
 }
 
 impl Sequences {
@@ -88,6 +93,7 @@ impl Sequences {
             last_blocks: Mutex::default(),
             fresh: FreshValues::default(),
             client: Client::new(coordinator, metrics),
+            changes: Changes::new(coordinator),
         })
     }
 
@@ -97,8 +103,9 @@ impl Sequences {
         let _ = self.client.peers.set(peers);
     }
 
-    pub(crate) fn has_peers(&self) -> bool {
-        self.client.peers.get().is_some()
+    /// The key that lists the sequences whose blocks are void.
+    pub(crate) fn changes_key(&self) -> &Arc<LeasedKey> {
+        &self.changes.key
     }
 
     /// The key that names the sequence server.
@@ -274,7 +281,7 @@ impl Sequences {
             })
             .await;
         let done = match is_stored.map_err(|error| from_txn(&error)) {
-            Ok(false) => Box::pin(self.client.state(Request::Set(id.0, state))).await.map(drop),
+            Ok(false) => Box::pin(self.client.set(id.0, state)).await,
             other => other.map(drop),
         };
         self.forget(id).await;
@@ -341,12 +348,27 @@ impl Node {
         })
     }
 
-    /// After a change of a sequence: makes the other nodes drop their cached values.
-    pub fn forget_sequence_elsewhere(&self, counter: DescriptorId) -> BoxFuture<'_, ()> {
+    /// Whether other nodes give out values of the sequences too.
+    pub(crate) fn shares_sequences(&self) -> bool {
+        !self.is_sole_gateway() && self.sequences.client.peers.get().is_some()
+    }
+
+    /// After a change of a sequence: keeps the other nodes from using their cached values (SQ9).
+    ///
+    /// # Errors
+    /// If that cannot be stored.
+    pub fn forget_sequence_elsewhere(&self, counter: DescriptorId) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
+            if !self.shares_sequences() {
+                return Ok(());
+            }
+            if self.version.is_active(Version::RELEASE_0_6) {
+                return self.sequences.list_change(counter).await;
+            }
             if let Some(gateways) = self.gateways.get() {
                 gateways.forget_sequence(counter.0).await;
             }
+            Ok(())
         })
     }
 }

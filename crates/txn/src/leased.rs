@@ -4,8 +4,8 @@
 //! knows the value, and its commit need not validate it. Before the key is written, the leaseholder asks for the
 //! lease back, and writes above every commit that has used it (module `read_leases` of crate `range`).
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::shards::ReadMostly;
@@ -43,6 +43,8 @@ pub struct LeasedKey {
     asking: tokio::sync::Mutex<()>,
     /// Notified when no commit uses the lease any more.
     idle: Notify,
+    /// See [`LeasedKey::renew_with`].
+    companion: OnceLock<Arc<LeasedKey>>,
 }
 
 #[derive(Default)]
@@ -80,7 +82,7 @@ impl LeasedKey {
     /// A key whose value is not known yet.
     pub fn new(coordinator: Arc<Coordinator>, key: Key) -> Arc<LeasedKey> {
         let (state, commits, asking, idle) = Default::default();
-        Arc::new(LeasedKey { coordinator, key, state, commits, asking, idle })
+        Arc::new(LeasedKey { coordinator, key, state, commits, asking, idle, companion: OnceLock::new() })
     }
 
     /// The key.
@@ -91,6 +93,12 @@ impl LeasedKey {
     /// The coordinator of the transactions that use the lease.
     pub fn coordinator(&self) -> &Arc<Coordinator> {
         &self.coordinator
+    }
+
+    /// From now on, each request for the lease on `other` comes with one for this key. So a key that is read less often
+    /// than that one causes no wait of its own. Only the first call for `other` counts.
+    pub fn renew_with(self: &Arc<Self>, other: &LeasedKey) {
+        other.companion.get_or_init(|| self.clone());
     }
 
     /// The value at this timestamp, if it is known without a request.
@@ -159,7 +167,23 @@ impl LeasedKey {
         self.coordinator.env.clock().steps_forward()
     }
 
+    /// Requests the lease in the background. A reader that needs it meanwhile waits for this request.
+    fn accompany(self: &Arc<Self>) {
+        if self.state.read().pauses() {
+            return;
+        }
+        let this = self.clone();
+        self.coordinator.env.spawn("read-lease", async move {
+            if let Ok(_one) = this.asking.try_lock() {
+                this.ask().await;
+            }
+        });
+    }
+
     async fn ask(&self) {
+        if let Some(companion) = self.companion.get() {
+            companion.accompany();
+        }
         let (before, steps_forward) = (self.state.read().given_back, self.steps_forward());
         let Coordinator { node: holder, process, .. } = *self.coordinator;
         let request = Request::ReadLease(ReadLeaseRequest { key: self.key.clone(), holder, process });

@@ -117,6 +117,12 @@ impl Client {
         })
     }
 
+    /// setval on a served sequence. `Set` cannot be repeated (SQ6), so a `Look` first replaces a server that is lost.
+    pub async fn set(&self, counter: u32, state: SequenceState) -> Result<()> {
+        self.state(Request::Look(Definition::without_options(counter))).await?;
+        self.state(Request::Set(counter, state)).await.map(drop)
+    }
+
     /// Sends `Look` or `Set`.
     pub async fn state(&self, request: Request) -> Result<SequenceState> {
         match self.ask(request).await? {

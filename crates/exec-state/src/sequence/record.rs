@@ -81,6 +81,19 @@ impl Definition {
         Definition { id: id.0, counter: counter.0, start, increment, min, max, cycle }
     }
 
+    /// For a request that takes no values.
+    pub(super) fn without_options(counter: u32) -> Definition {
+        Definition {
+            id: counter,
+            counter,
+            start: 1,
+            increment: 1,
+            min: i64::MIN,
+            max: i64::MAX,
+            cycle: false,
+        }
+    }
+
     /// The state of a new sequence.
     pub(super) fn initial(&self) -> SequenceState {
         SequenceState { last: self.start, called: false }

@@ -4,7 +4,7 @@
 //!   given out ◄── 17 │ 18 … 49 ──► held in memory        stored: bound 49, served
 //! ```
 //! One key names the server. It holds a read lease on that key, so another node can replace it only when it has stopped
-//! serving. Its successor begins above the stored bounds. `docs/internals/sequences.md` has the invariants SQ1 to SQ8.
+//! serving. Its successor begins above the stored bounds. `docs/internals/sequences.md` has the invariants SQ1 to SQ9.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

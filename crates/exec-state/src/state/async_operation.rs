@@ -26,11 +26,11 @@ impl StatementSession {
             AsyncOperation::Next(id) => self.fetch_value(id).await,
             AsyncOperation::Set(id, last, called) => {
                 let sequence = self.present_sequence(id).await?;
-                self.ordered_values.lock().retain(|(of, _)| *of != id);
+                self.taken_values.lock().retain(|(of, _)| *of != sequence.counter);
                 self.node.sequences.set(sequence.counter, SequenceState { last, called }).await?;
                 // No other node has values of the session's temporary sequences.
                 if Some(sequence.schema) != self.shared.temporary() {
-                    self.node.forget_sequence_elsewhere(sequence.counter).await;
+                    self.node.forget_sequence_elsewhere(sequence.counter).await?;
                 }
                 self.recorded.note_set(self.setval_key(self.seen_sequence(id)?), last, called);
                 Ok(())

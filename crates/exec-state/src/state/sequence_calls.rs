@@ -15,7 +15,7 @@ use txn::TxnOptions;
 
 use super::{StatementSession, transaction};
 use crate::planted::{self, Bug};
-use crate::sequence::{exhausted, undefined};
+use crate::sequence::{Block, exhausted, undefined};
 
 /// The volatile functions that neither wait nor see how far a sequence is.
 const INDEPENDENT: [&str; 9] = [
@@ -35,18 +35,32 @@ const DEPTH_MAX: u32 = 8;
 impl StatementSession {
     /// SQ8: takes the lock that keeps a restart out until the transaction ends. Returns false if that needs a wait.
     pub(super) fn try_lock_sequence(&self, sequence: &SequenceDescriptor) -> bool {
-        let needs_lock = (sequence.is_ordered || self.catalog.compatibility.is_18())
-            && self.takes_locks
-            && !self.is_dry_run
-            && Some(sequence.schema) != self.catalog.temporary;
+        self.note_sequence_lock(sequence)
+            && (!self.is_distributed(sequence)
+                || self.passes_barriers(sequence, self.node.catalog.newest_shared_version()))
+    }
+
+    fn needs_lock(&self, sequence: &SequenceDescriptor) -> bool {
+        self.takes_locks && !self.is_dry_run && Some(sequence.schema) != self.catalog.temporary
+    }
+
+    fn note_sequence_lock(&self, sequence: &SequenceDescriptor) -> bool {
         let locks = [(sequence.id.0, Mode::RowExclusive)];
-        !needs_lock || self.shared.table_locks.note(&locks, Timestamp::ZERO) != Noted::Blocked
+        !self.needs_lock(sequence) || self.shared.table_locks.note(&locks, Timestamp::ZERO) != Noted::Blocked
+    }
+
+    /// Whether this version of the catalog is known to have no open restart whose gate this node may have missed.
+    fn passes_barriers(&self, sequence: &SequenceDescriptor, version: u64) -> bool {
+        let owner = self.shared.table_locks.owner();
+        !self.needs_lock(sequence) || self.node.barriers.is_known_to_admit(version, owner, sequence.id.0)
     }
 
     /// The next value that this statement can have without waiting.
     pub(super) fn draw(&self, seen: &Arc<SequenceDescriptor>) -> Option<i64> {
-        if let Some(mut taken) = self.ordered_values.if_used()
-            && let Some(at) = taken.iter().position(|(id, _)| *id == seen.id)
+        let newer = self.newer_sequence(seen).flatten();
+        let sequence = newer.as_ref().unwrap_or(seen);
+        if let Some(mut taken) = self.taken_values.if_used()
+            && let Some(at) = taken.iter().position(|(counter, _)| *counter == sequence.counter)
         {
             // Ordered values serve as a clock that all sessions share.
             self.note_present();
@@ -56,9 +70,22 @@ impl StatementSession {
             }
             return Some(value);
         }
-        let newer = self.newer_sequence(seen).flatten();
-        let sequence = newer.as_ref().unwrap_or(seen);
-        if self.is_ordered(sequence) { None } else { self.node.sequences.draw(sequence) }
+        if self.is_distributed(sequence)
+            && (self.is_ordered(sequence) || !self.is_block_valid(seen, sequence))
+        {
+            return None;
+        }
+        self.node.sequences.draw(sequence)
+    }
+
+    /// Whether the leases of this node show that nobody has restarted, set or altered the sequence (SQ7 to SQ9).
+    fn is_block_valid(&self, seen: &Arc<SequenceDescriptor>, sequence: &SequenceDescriptor) -> bool {
+        let now = self.node.coordinator.clock().now().ok();
+        let Some(present) = now.and_then(|now| self.node.catalog.known_at(now)) else { return false };
+        // The node may have loaded a restart since the caller has looked.
+        self.newer_sequence(seen).flatten().is_none_or(|it| it.counter == sequence.counter)
+            && self.passes_barriers(sequence, present.shared_version)
+            && self.node.sequences.has_followed_changes()
     }
 
     /// Gets a value for [`StatementSession::draw`].
@@ -69,6 +96,15 @@ impl StatementSession {
         }
         if self.regions().is_some() {
             self.node.sequences.fresh.want(sequence.id);
+        }
+        if self.is_distributed(&sequence) {
+            self.node.sequences.follow_changes(&self.node.catalog).await?;
+            // These checks hold for this call even if the node gets no leases.
+            if let Some(next) = self.node.sequences.draw(&sequence) {
+                let value = Block { next, left: 1, increment: sequence.increment };
+                self.taken_values.lock().push((sequence.counter, value));
+                return Ok(());
+            }
         }
         self.node.sequences.fetch(&sequence).await
     }
@@ -114,7 +150,7 @@ impl StatementSession {
                     && self.check_writable("nextval()", id).is_ok()
                     && (sql::is_identity_nextval(function)
                         || self.rights.require(id, Privileges::USAGE | Privileges::UPDATE).is_ok())
-                    && self.seen_sequence(id).is_ok_and(|it| self.try_lock_sequence(it))
+                    && self.seen_sequence(id).is_ok_and(|it| self.note_sequence_lock(it))
                 {
                     calls.push((id, 1));
                 }
@@ -135,7 +171,8 @@ impl StatementSession {
             self.shared.table_locks.keep_locks();
             for (id, count) in calls {
                 let recorded = self.recorded.values_left(self.seen_sequence(id)?.counter);
-                let mut missing = (count * rows).saturating_sub(recorded + self.values_taken(id));
+                let taken = self.values_taken(self.seen_sequence(id)?);
+                let mut missing = (count * rows).saturating_sub(recorded + taken);
                 while missing > 0 {
                     let sequence = self.present_sequence(id).await?;
                     if !self.is_ordered(&sequence) {
@@ -152,8 +189,9 @@ impl StatementSession {
         })
     }
 
-    fn values_taken(&self, id: DescriptorId) -> u64 {
-        self.ordered_values.lock().iter().filter(|(of, _)| *of == id).map(|(_, block)| block.left).sum()
+    fn values_taken(&self, seen: &Arc<SequenceDescriptor>) -> u64 {
+        let counter = self.newer_sequence(seen).flatten().map_or(seen.counter, |it| it.counter);
+        self.taken_values.lock().iter().filter(|(of, _)| *of == counter).map(|(_, block)| block.left).sum()
     }
 
     /// Takes up to so many values for this statement, and returns their number. `None` if the sequence is used up.
@@ -163,23 +201,27 @@ impl StatementSession {
         if self.present_sequence(sequence.id).await?.counter != sequence.counter {
             return Ok(Some(0));
         }
-        self.ordered_values.lock().extend(block.map(|block| (sequence.id, block)));
+        self.taken_values.lock().extend(block.map(|block| (sequence.counter, block)));
         Ok(block.map(|block| block.left))
     }
 
     fn is_ordered(&self, sequence: &SequenceDescriptor) -> bool {
-        sequence.cache == 1 && self.wants_order(sequence) && !planted::on(Bug::GatewayKeepsSpare)
+        sequence.cache == 1
+            && self.is_distributed(sequence)
+            && (sequence.is_ordered || !self.must_stay_in_region())
+            && self.node.version.is_active(Version::RELEASE_0_5)
+            && !planted::on(Bug::GatewayKeepsSpare)
     }
 
-    /// Whether the sequence is ordered if it has CACHE 1. The blocks of a sole node are in order anyway.
-    fn wants_order(&self, sequence: &SequenceDescriptor) -> bool {
-        let node = &self.node;
-        !node.is_sole_gateway()
-            && (sequence.is_ordered
-                || self.catalog.compatibility.is_18() && !node.env.topology().is_distant())
-            && Some(sequence.schema) != self.catalog.temporary
-            && node.version.is_active(Version::RELEASE_0_5)
-            && node.sequences.has_peers()
+    /// The sequence server may be in another region, and only the values of blocks need no check there (MR11).
+    fn must_stay_in_region(&self) -> bool {
+        self.node.env.topology().is_distant()
+            || (self.shared.enforces_home_region(&self.node) && self.regions().is_some())
+    }
+
+    /// Whether other nodes can use the sequence. If not, its blocks are in order, and this node knows of each change.
+    fn is_distributed(&self, sequence: &SequenceDescriptor) -> bool {
+        self.node.shares_sequences() && Some(sequence.schema) != self.catalog.temporary
     }
 
     /// A sequence as the catalog of the statement has it.
@@ -190,7 +232,7 @@ impl StatementSession {
     /// SQ7: the definition by which a sequence counts now. The snapshot of the transaction may be older than a restart.
     pub(crate) async fn present_sequence(&self, id: DescriptorId) -> Result<Arc<SequenceDescriptor>> {
         let (seen, stored) = (self.seen_sequence(id)?, &self.node.catalog);
-        if !self.wants_order(seen) {
+        if !self.is_distributed(seen) {
             return Ok(self.newer_sequence(seen).flatten().unwrap_or_else(|| seen.clone()));
         }
         if self.node.coordinator.clock().now().ok().and_then(|now| stored.known_at(now)).is_none() {

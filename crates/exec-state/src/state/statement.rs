@@ -114,8 +114,8 @@ pub struct StatementSession {
     pub takes_locks: bool,
     /// The catalog without the changes of the transaction, if it has any.
     pub committed_catalog: Option<Arc<catalog::Snapshot>>,
-    /// The values of ordered sequences that it has taken for calls that are about to run.
-    pub(super) ordered_values: SeldomUsed<Vec<(DescriptorId, Block)>>,
+    /// The values of sequences that it has taken for calls that are about to run, by counter.
+    pub(super) taken_values: SeldomUsed<Vec<(DescriptorId, Block)>>,
     /// The transaction is read-only, and has neither written nor locked anything.
     pub only_reads: bool,
     /// Notifications that this statement sends.
@@ -173,7 +173,7 @@ impl StatementSession {
             snapshot: None,
             takes_locks: false,
             committed_catalog: None,
-            ordered_values: SeldomUsed::default(),
+            taken_values: SeldomUsed::default(),
             only_reads: false,
             notifications: SeldomUsed::default(),
             read_locking,
@@ -212,7 +212,7 @@ impl StatementSession {
         next.recorded = self.recorded.clone();
         next.portals = Mutex::new(self.portals.lock().clone());
         next.measured = Mutex::new(self.measured.lock().take());
-        next.ordered_values.lock().append(&mut self.ordered_values.lock());
+        next.taken_values.lock().append(&mut self.taken_values.lock());
         next.notifications.lock().append(&mut self.notifications.lock());
         next
     }

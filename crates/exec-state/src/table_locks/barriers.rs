@@ -63,6 +63,13 @@ impl StoredBarriers {
             || self.of_version(version).is_some_and(|all| all.iter().all(|barrier| barrier.table != table))
     }
 
+    /// Whether this node knows that no barrier keeps a session from writing a relation in this version of the catalog.
+    pub fn is_known_to_admit(&self, version: u64, owner: Owner, relation: u32) -> bool {
+        let stops = |barrier: &Barrier| barrier.stops(owner, relation, Mode::RowExclusive);
+        self.free_version.load(Ordering::Relaxed) == version
+            || self.of_version(version).is_some_and(|all| !all.iter().any(stops))
+    }
+
     /// The barriers at a timestamp, at which the catalog has this version.
     pub async fn at(&self, version: u64, read_ts: Timestamp) -> Result<Arc<[Barrier]>> {
         if let Some(known) = self.of_version(version) {

@@ -1,4 +1,4 @@
-//! Sequences in order (SQ1 to SQ8), on three gateways with faults between them.
+//! Sequences in order (SQ1 to SQ9), on three gateways with faults between them.
 
 use std::sync::{Arc, Weak};
 
@@ -16,7 +16,7 @@ const NEXT: &str = "SELECT nextval('s')";
 struct Network {
     nodes: Vec<Weak<Node>>,
     requests: Mutex<Vec<Request>>,
-    /// The fate of the next request. One that is lost arrives, and its reply does not.
+    /// The fate of the next request that is no `Look`. One that is lost arrives, and its reply does not.
     next: Mutex<Option<NoReply>>,
     /// Requests to this node never end.
     silent: Mutex<Option<NodeId>>,
@@ -26,7 +26,7 @@ impl SequencePeers for Network {
     fn ask(&self, node: NodeId, term: u64, request: Request) -> BoxFuture<'_, Result<Reply, NoReply>> {
         Box::pin(async move {
             self.requests.lock().push(request);
-            let fate = self.next.lock().take();
+            let fate = if matches!(request, Request::Look(_)) { None } else { self.next.lock().take() };
             let is_silent = *self.silent.lock() == Some(node);
             if is_silent {
                 std::future::pending::<()>().await;
@@ -64,9 +64,7 @@ impl Cluster {
     }
 
     async fn client(&self, at: usize) -> Client {
-        let mut client = self.world.client_of(&self.nodes[at]).await;
-        client.rows("SET compatibility = 'postgresql-18'").await;
-        client
+        self.world.client_of(&self.nodes[at]).await
     }
 
     /// The numbers of values that gateways have asked for since the last call.
@@ -151,18 +149,27 @@ async fn waiting_calls_share_a_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sessions_without_the_switch_take_blocks_unless_the_sequence_asks_for_order() {
-    let (cluster, mut clients) = Cluster::new("").await;
-    let mut plain = cluster.world.client_of(&cluster.nodes[1]).await;
-    assert_eq!(plain.one(NEXT).await, "2");
-    assert_eq!(in_turn(&mut clients, 3).await, "34 35 36");
-    assert_eq!(plain.one(NEXT).await, "3");
-    clients[0].rows("ALTER SEQUENCE s ORDER").await;
-    assert_eq!(plain.one(NEXT).await, "37");
-    assert_eq!(plain.code("ALTER SEQUENCE s CACHE 32").await, "22023");
-    plain.rows("ALTER SEQUENCE s NO ORDER CACHE 32").await;
-    assert_eq!(clients[2].one(NEXT).await, "38");
-    assert_eq!(clients[0].one(NEXT).await, "70");
+async fn only_a_larger_cache_takes_blocks() {
+    let (_cluster, mut clients) = Cluster::new("ORDER").await;
+    assert_eq!(clients[1].code("ALTER SEQUENCE s CACHE 32").await, "22023");
+    clients[1].rows("ALTER SEQUENCE s NO ORDER CACHE 32").await;
+    assert_eq!(in_turn(&mut clients, 4).await, "2 34 66 3");
+    clients[1].rows("ALTER SEQUENCE s CACHE 1").await;
+    assert_eq!(in_turn(&mut clients, 3).await, "98 99 100");
+}
+
+/// No message tells these nodes of a setval.
+#[tokio::test(start_paused = true)]
+async fn sq9_a_setval_voids_the_blocks_of_its_sequence_at_all_nodes() {
+    let (_cluster, mut clients) = Cluster::new("CACHE 32").await;
+    assert_eq!(in_turn(&mut clients, 3).await, "33 65 2");
+    clients[0].rows("CREATE SEQUENCE other").await;
+    clients[0].rows("SELECT setval('other', 7)").await;
+    assert_eq!(in_turn(&mut clients, 3).await, "34 66 3");
+    clients[0].rows("SELECT setval('s', 1000)").await;
+    for client in &mut clients {
+        assert!(client.one(NEXT).await.parse::<i64>().unwrap() > 1000);
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -183,7 +190,8 @@ async fn an_older_transaction_follows_a_restart_on_a_single_node() {
     let world = World::new().await;
     let (mut first, mut older) = (world.client().await, world.client().await);
     first.rows("CREATE SEQUENCE s").await;
-    older.rows("BEGIN; SELECT nextval('s')").await;
+    assert_eq!(older.one(NEXT).await, "1");
+    older.rows("BEGIN; SELECT count(*) FROM pg_class").await;
     first.rows("ALTER SEQUENCE s RESTART WITH 2").await;
     assert_eq!(older.one(NEXT).await, "2");
     assert_eq!(first.one(NEXT).await, "3");
@@ -203,7 +211,6 @@ async fn calls_and_restarts_wait_for_each_other() {
     let world = World::new().await;
     let (mut restarting, mut calling) = (world.client().await, world.client().await);
     restarting.rows("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME s))").await;
-    calling.rows("SET compatibility = 'postgresql-18'").await;
     assert_eq!(calling.one(NEXT).await, "1");
     for (restart, end, next) in [
         ("ALTER SEQUENCE s RESTART WITH 2", "COMMIT", 2),
@@ -230,7 +237,7 @@ async fn a_migration_that_only_widens_a_sequence_holds_up_no_call() {
     let world = World::new().await;
     let (mut migrating, mut calling) = (world.client().await, world.client().await);
     migrating.rows("CREATE SEQUENCE s AS integer").await;
-    calling.rows("SET compatibility = 'postgresql-18'; SET lock_timeout = '1s'").await;
+    calling.rows("SET lock_timeout = '1s'").await;
     migrating.rows("BEGIN; ALTER SEQUENCE s AS bigint").await;
     assert_eq!(calling.one(NEXT).await, "1");
     migrating.rows("COMMIT").await;

@@ -1,5 +1,6 @@
 //! Calls between the gateways of a cluster: signals to sessions, the status of sessions, and notifications (NOTIFY).
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use exec::sequence::{NoReply, Reply, Request, SequencePeers};
 use exec::statement_stats::{StatementKey, StatementReport};
 use exec::{CopyStatus, Gathered, IndexBuild};
 use futures::future::join_all;
+use parking_lot::Mutex;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
 use tokio::time::Instant;
 
@@ -44,6 +46,9 @@ struct Inner {
     peers: Peers,
     ranges: RangeStatuses,
     notifications: Arc<Notifications>,
+    /// The counters of changed sequences that a node has not acknowledged, with the times of the changes. A node has an
+    /// entry while a task sends them.
+    untold: Mutex<BTreeMap<NodeId, BTreeMap<u32, Instant>>>,
 }
 
 impl OtherGateways {
@@ -52,6 +57,7 @@ impl OtherGateways {
         OtherGateways(Arc::new(Inner {
             peers: ranges.peers.clone(),
             notifications: Arc::new(Notifications::new(ranges.peers.clone())),
+            untold: Mutex::default(),
             ranges,
         }))
     }
@@ -108,14 +114,10 @@ impl exec::Gateways for OtherGateways {
 
     fn forget_sequence(&self, counter: u32) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let peers = &self.0.peers;
-            let live = peers.live();
-            let mut waited_for = Vec::new();
-            for node in peers.others() {
-                let telling = tokio::spawn(tell_of_sequence(Arc::downgrade(&self.0), node, counter));
-                waited_for.extend(live.contains(&node).then_some(telling));
-            }
-            drop(tokio::time::timeout(ANSWER_WITHIN, join_all(waited_for)).await);
+            let others = self.0.peers.others();
+            let telling: Vec<_> =
+                others.into_iter().map(|node| tell_of_sequence(&self.0, node, counter)).collect();
+            join_all(telling).await;
         })
     }
 
@@ -261,17 +263,44 @@ async fn ask_for_ids(peers: &Peers, node: NodeId, read_ts: Timestamp) -> Option<
     }
 }
 
-/// Tells a node that a sequence has changed, until it answers or has been silent for [`GIVE_UP_AFTER`].
-async fn tell_of_sequence(gateways: Weak<Inner>, to: NodeId, counter: u32) {
-    let (call, since) = (Call::forget_sequence(counter), Instant::now());
-    while let Some(peers) = gateways.upgrade().map(|gateways| gateways.peers.clone()) {
-        match tokio::time::timeout(ANSWER_WITHIN, peers.call_around(to, &call)).await {
-            Ok(Ok(_) | Err(rpc::CallError::TooOld(_))) => return,
-            _ if since.elapsed() > GIVE_UP_AFTER => {
-                tracing::warn!(%to, counter, "a node does not answer; it may still return cached values of a sequence");
+/// Tells a node that a sequence has changed. If it does not answer, one task for each node goes on trying.
+async fn tell_of_sequence(gateways: &Arc<Inner>, to: NodeId, counter: u32) {
+    if gateways.peers.network().is_live(to) && has_forgotten(&gateways.peers, to, counter).await {
+        return;
+    }
+    let mut untold = gateways.untold.lock();
+    if !untold.contains_key(&to) {
+        tokio::spawn(keep_telling(Arc::downgrade(gateways), to));
+    }
+    untold.entry(to).or_default().insert(counter, Instant::now());
+}
+
+/// Sends the [`Inner::untold`] changes of a node, each until it is answered or [`GIVE_UP_AFTER`] has passed.
+async fn keep_telling(gateways: Weak<Inner>, to: NodeId) {
+    let mut has_warned = false;
+    while let Some(gateways) = gateways.upgrade() {
+        let (counter, since) = {
+            let mut untold = gateways.untold.lock();
+            let Some(next) = untold.get_mut(&to).and_then(BTreeMap::pop_first) else {
+                untold.remove(&to);
                 return;
+            };
+            next
+        };
+        if since.elapsed() > GIVE_UP_AFTER {
+            if !std::mem::replace(&mut has_warned, true) {
+                tracing::warn!(%to, counter, "a node does not answer; it may still return cached values of a sequence");
             }
-            _ => tokio::time::sleep(PAUSE).await,
+        } else if !has_forgotten(&gateways.peers, to, counter).await {
+            gateways.untold.lock().entry(to).or_default().entry(counter).or_insert(since);
+            drop(gateways);
+            tokio::time::sleep(PAUSE).await;
         }
     }
+}
+
+async fn has_forgotten(peers: &Peers, node: NodeId, counter: u32) -> bool {
+    let call = Call::forget_sequence(counter);
+    let answer = tokio::time::timeout(ANSWER_WITHIN, peers.call_around(node, &call)).await;
+    matches!(answer, Ok(Ok(_) | Err(rpc::CallError::TooOld(_))))
 }

@@ -1,4 +1,4 @@
-//! Sequences give their values in the order of the calls, on all nodes, and `setval` and RESTART act at once (SQ1 to SQ8).
+//! Sequences give their values in the order of the calls, on all nodes, and `setval` and RESTART act at once (SQ1 to SQ9).
 //!
 //! Each node has callers of its own, whose sessions outlast the faults. They switch `compatibility` on and off. One of
 //! the sequences also changes its CACHE and ORDER. No call may repeat a value; the order is checked for those calls
@@ -50,7 +50,7 @@ struct Sequence {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Order {
     Never,
-    WithCompatibility,
+    WithoutRegions,
     Always,
 }
 
@@ -60,7 +60,6 @@ struct Caller<'a> {
     shared: &'a Shared,
     /// Whether its node knows of cluster version 8.
     is_upgraded: bool,
-    has_compatibility: bool,
 }
 
 impl Default for SequenceOrder {
@@ -86,7 +85,7 @@ impl Workload for SequenceOrder {
         statements
     }
 
-    /// The common clients take blocks beside the ordered calls, and make older transactions of the callers conflict.
+    /// The common clients call beside the callers, and make older transactions of the callers conflict.
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             linger(&session.rng, 400).await;
@@ -146,11 +145,10 @@ impl SequenceOrder {
     }
 
     async fn use_session(&self, shared: &Shared, session: &Session) -> Result<(), Failure> {
-        let mut caller = Caller { session, shared, is_upgraded: false, has_compatibility: false };
+        let mut caller = Caller { session, shared, is_upgraded: false };
         while shared.phase.get() == Phase::Faults {
             caller.is_upgraded = caller.is_upgraded || is_upgraded(session).await?;
-            caller.has_compatibility = session.rng.below(8) > 0;
-            let value = if caller.has_compatibility { "postgresql-18" } else { "holdfast" };
+            let value = if session.rng.below(8) > 0 { "postgresql-18" } else { "holdfast" };
             ask(session, &format!("SET compatibility = '{value}'"), &[]).await?;
             for _ in 0..10 {
                 linger(&session.rng, 150).await;
@@ -190,7 +188,7 @@ impl Caller<'_> {
         let before = sequence.definition.get();
         let is_asked = match before.1 {
             Order::Never => false,
-            Order::WithCompatibility => self.has_compatibility && !self.shared.has_regions,
+            Order::WithoutRegions => !self.shared.has_regions,
             Order::Always => true,
         };
         move || {
@@ -203,7 +201,7 @@ impl Caller<'_> {
 
 impl Sequence {
     fn new(name: &'static str) -> Sequence {
-        let definition = Cell::new((0, Order::WithCompatibility));
+        let definition = Cell::new((0, Order::WithoutRegions));
         Sequence { name, ledger: RefCell::default(), definition, open_changes: Cell::new(0) }
     }
 
@@ -253,7 +251,7 @@ impl Sequence {
     async fn redefine(&self, session: &Session) -> Result<(), Failure> {
         let (options, order) = match session.rng.below(3) {
             0 => ("CACHE 20 NO ORDER", Order::Never),
-            1 => ("CACHE 1 NO ORDER", Order::WithCompatibility),
+            1 => ("CACHE 1 NO ORDER", Order::WithoutRegions),
             _ => ("CACHE 1 ORDER", Order::Always),
         };
         let number = self.definition.get().0 + 1;

@@ -355,6 +355,7 @@ impl Session {
             tx,
             state,
             destroyed: Vec::new(),
+            restarted: Vec::new(),
             _recording,
         })
     }
