@@ -13,6 +13,7 @@
 //!   02 a k <id>                    the private storage of a load that is not published yet
 //!   02 a l <database> <lock>       an advisory lock: the processes that hold it
 //!   02 a m                         the last node id that was assigned
+//!   02 a o <node>                  which nodes may lack notifications of this one
 //!   02 a p n …                     notes of transactions for change streams (`streams::notes`)
 //!   02 a p s <name>                a replication slot
 //!   02 a p u …                     subscriptions and their progress (`subscriber::records`)
@@ -294,6 +295,13 @@ pub fn sequence_changes() -> Key {
 pub fn fresh_values(sequence: DescriptorId) -> Key {
     let mut key = apart(b'f');
     put_u32(&mut key, sequence.0);
+    Key::from(key)
+}
+
+/// Which nodes may lack notifications of this node.
+pub fn notification_backlog(node: NodeId) -> Key {
+    let mut key = apart(b'o');
+    put_u64(&mut key, node.0);
     Key::from(key)
 }
 

@@ -1,16 +1,19 @@
 //! [`Gateways`]: access to the sessions of other nodes. The process id of a session tells which node it may be at.
 
+use std::sync::Arc;
+
 use advisory_locks::Announcer;
 use base::{NodeId, Timestamp};
 use datum::Error;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
 use system_views::{CopyStatus, IndexBuild};
+use txn::Coordinator;
 
 use crate::blocking::BusySession;
 use crate::counters::{CounterFilter, NodeCounters};
 use crate::jobs::Job;
 use crate::locks::NodeLocks;
-use crate::notify::Outgoing;
+use crate::notify::{CommitGuard, Outgoing};
 use crate::plan_pins::OutlineAnswer;
 use crate::running_ids::{IdReport, IdStatus};
 use crate::statement_stats::{StatementKey, StatementReport};
@@ -32,11 +35,18 @@ pub trait Gateways: Announcer {
     /// The sessions of all other nodes that answer.
     fn sessions(&self) -> BoxFuture<'_, Vec<SessionStatus>>;
 
+    /// Before a commit with notifications: makes sure that the other nodes end their listeners if this one is lost before
+    /// it has sent them (NT4).
+    fn prepare_to_notify<'a>(
+        &'a self,
+        coordinator: &'a Arc<Coordinator>,
+    ) -> BoxFuture<'a, txn::Result<CommitGuard>>;
+
     /// Sends notifications to the listeners of all other nodes, in order, without waiting.
     fn notify(&self, outgoing: Outgoing);
 
     /// Waits a limited time until the nodes that can be reached have all those notifications.
-    fn flush_notifications(&self) -> BoxFuture<'_, ()>;
+    fn flush_notifications<'a>(&'a self, coordinator: &'a Arc<Coordinator>) -> BoxFuture<'a, ()>;
 
     /// The statement statistics of each other node.
     fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>>;

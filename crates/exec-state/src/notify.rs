@@ -40,6 +40,9 @@ pub fn queued_bytes(notification: &Notification) -> u64 {
     NOTIFICATION_BYTES + (notification.channel.len() + notification.payload.len()) as u64
 }
 
+/// A transaction keeps this from before its commit until its notifications are queued for the other nodes.
+pub type CommitGuard = Arc<()>;
+
 /// The notifications of one transaction, from before its commit until all nodes have them.
 pub struct Outgoing {
     notifications: Vec<Notification>,
@@ -191,6 +194,10 @@ impl Channels {
             listeners.remove(&pid);
             !listeners.is_empty()
         });
+    }
+
+    pub(crate) fn has_listeners(&self) -> bool {
+        !self.listeners.lock().is_empty()
     }
 
     /// No session listens any more. Returns those that did.

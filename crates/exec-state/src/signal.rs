@@ -4,13 +4,15 @@
 
 use std::sync::Arc;
 
+use base::version::Version;
 use catalog::DescriptorId;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
 
 use crate::cancel::Reason;
+use crate::error::from_repeatable;
 use crate::gateways::Gateways;
 use crate::node::Node;
-use crate::notify::Outgoing;
+use crate::notify::{CommitGuard, Outgoing};
 
 impl Node {
     /// Sets how signals reach the sessions of other nodes. Call it once.
@@ -70,6 +72,16 @@ impl Node {
         true
     }
 
+    /// Before a commit with notifications: see [`Gateways::prepare_to_notify`].
+    pub(crate) fn prepare_to_notify(&self) -> BoxFuture<'_, datum::Result<Option<CommitGuard>>> {
+        Box::pin(async move {
+            let is_needed = !self.is_sole_gateway() && self.version.is_active(Version::RELEASE_0_6);
+            let Some(gateways) = self.gateways.get().filter(|_| is_needed) else { return Ok(None) };
+            let prepared = gateways.prepare_to_notify(&self.coordinator).await;
+            prepared.map(Some).map_err(|error| from_repeatable(&error))
+        })
+    }
+
     /// Sends the notifications of a committed transaction.
     pub(crate) fn notify(&self, outgoing: Outgoing) {
         self.channels.send(outgoing.notifications());
@@ -82,7 +94,7 @@ impl Node {
     pub fn flush_notifications(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             if let Some(gateways) = self.gateways.get() {
-                gateways.flush_notifications().await;
+                gateways.flush_notifications(&self.coordinator).await;
             }
         })
     }
@@ -95,6 +107,11 @@ impl Node {
             self.channels.send(notifications);
         }
         has_room
+    }
+
+    /// Whether a session of this node listens.
+    pub fn has_listeners(&self) -> bool {
+        self.channels.has_listeners()
     }
 
     /// Ends the sessions of this node that listen, because they may have missed notifications. Returns their number.

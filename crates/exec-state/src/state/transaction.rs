@@ -249,6 +249,7 @@ impl Tx {
         let Effects { notifications, dropped_databases, ddl_events, wakes_jobs, private_storage, .. } =
             effects;
         let outgoing = node.channels.admit(notifications)?;
+        let _notifying = if outgoing.is_some() { node.prepare_to_notify().await? } else { None };
         if let Some((session, version)) = &temporary {
             session.temporary_commits.begin_commit(*version);
         }

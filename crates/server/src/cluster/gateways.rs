@@ -11,7 +11,7 @@ use exec::blocking::BusySession;
 use exec::counters::{CounterFilter, NodeCounters};
 use exec::jobs::Job;
 use exec::locks::NodeLocks;
-use exec::notify::Outgoing;
+use exec::notify::{CommitGuard, Outgoing};
 use exec::plan_pins::OutlineAnswer;
 use exec::running_ids::{IdReport, IdStatus};
 use exec::sequence::{NoReply, Reply, Request, SequencePeers};
@@ -21,6 +21,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
 use tokio::time::Instant;
+use txn::Coordinator;
 
 use super::calls::Call;
 use super::inspection::{self, Inspection};
@@ -63,7 +64,7 @@ impl OtherGateways {
     }
 
     /// The notifications to and from the other nodes.
-    pub fn notifications(&self) -> &Notifications {
+    pub fn notifications(&self) -> &Arc<Notifications> {
         &self.0.notifications
     }
 }
@@ -219,8 +220,15 @@ impl exec::Gateways for OtherGateways {
         })
     }
 
-    fn flush_notifications(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.0.notifications.flush())
+    fn flush_notifications<'a>(&'a self, coordinator: &'a Arc<Coordinator>) -> BoxFuture<'a, ()> {
+        Box::pin(self.0.notifications.flush(coordinator))
+    }
+
+    fn prepare_to_notify<'a>(
+        &'a self,
+        coordinator: &'a Arc<Coordinator>,
+    ) -> BoxFuture<'a, txn::Result<CommitGuard>> {
+        Box::pin(self.0.notifications.prepare(coordinator))
     }
 
     fn notify(&self, outgoing: Outgoing) {

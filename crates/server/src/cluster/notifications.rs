@@ -7,20 +7,30 @@
 //!   when that is full, transactions that notify fail before they commit ([`exec::notify`]).
 //! - NT3: a node that does not answer must not stop the others, so its queue is given up when room gets scarce. The
 //!   node is told when it is back, and ends its sessions that listen. So no session goes on after a gap.
+//!
+//! And when it does not:
+//! - NT4: a node commits a notification only while a stored record says that others may lack some (module `backlog`).
+//!   If it restarts or falls silent then, they end their sessions that listen (module `senders`).
 
-use std::collections::VecDeque;
+mod backlog;
+mod senders;
+
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::map::{HashMap, HashSet};
 use base::version::Version;
 use base::{NodeId, ProcessId};
-use exec::notify::{Outgoing, queued_bytes};
+use exec::notify::{CommitGuard, Outgoing, queued_bytes};
 use parking_lot::Mutex;
-use proto::Notification;
+use proto::{BoxFuture, Notification};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+use txn::Coordinator;
 
+use self::backlog::Backlog;
+use self::senders::Senders;
 use super::calls::Call;
 use super::peers::Peers;
 use crate::planted::{self, Bug};
@@ -34,6 +44,9 @@ const GIVE_UP_USAGE: f64 = 0.5;
 /// How long a node that stops waits until its queues are sent, and how often it looks.
 const FLUSH_WAIT_MAX: Duration = Duration::from_secs(5);
 const FLUSH_PAUSE: Duration = Duration::from_millis(10);
+/// After this long without a notification, the node stores who still lacks some. The next one costs another commit.
+const SETTLE_AFTER: Duration = Duration::from_secs(10);
+const SETTLE_PAUSE: Duration = Duration::from_secs(1);
 
 base::threshold! {
     /// A message to another node takes more notifications until it has this size.
@@ -49,6 +62,7 @@ pub struct Notifications {
     /// When the last transaction was queued.
     last_sent: Mutex<Option<Instant>>,
     received: Mutex<Received>,
+    backlog: Backlog,
 }
 
 /// Consecutive notifications from one run of a node's process.
@@ -74,12 +88,35 @@ impl Notifications {
     /// Without any notifications.
     pub fn new(peers: Peers) -> Notifications {
         Notifications {
+            backlog: Backlog::new(peers.me().node, peers.me().process),
             peers,
             started: Instant::now(),
             queues: Mutex::default(),
             last_sent: Mutex::default(),
             received: Mutex::default(),
         }
+    }
+
+    /// The background work for NT4. Call it before the first session. It never ends.
+    pub fn run(self: Arc<Self>, sql: Arc<exec::Node>) -> BoxFuture<'static, ()> {
+        let senders = Senders::new(self.peers.clone(), sql.clone());
+        Box::pin(async move {
+            let settling = async {
+                loop {
+                    tokio::time::sleep(SETTLE_PAUSE).await;
+                    self.settle(&sql.coordinator, SETTLE_AFTER).await;
+                }
+            };
+            futures::future::join(senders.watch(), settling).await;
+        })
+    }
+
+    /// See [`exec::Gateways::prepare_to_notify`].
+    ///
+    /// # Errors
+    /// If the record cannot be stored.
+    pub async fn prepare(&self, coordinator: &Arc<Coordinator>) -> txn::Result<CommitGuard> {
+        self.backlog.open(coordinator).await
     }
 
     /// Queues the notifications of a transaction for all other nodes.
@@ -119,17 +156,30 @@ impl Notifications {
         received.accept(notices, |new| is_old || sql.notify_here(new))
     }
 
-    /// Waits until the nodes that can be reached have all notifications. For a node that stops.
-    pub async fn flush(&self) {
+    /// For a node that stops: waits until the nodes that can be reached have all notifications, and stores which ones do
+    /// not. The others keep their listeners.
+    pub async fn flush(&self, coordinator: &Arc<Coordinator>) {
         let began = Instant::now();
         let is_sending = |node: &NodeId| self.queues.lock().get(node).is_some_and(|queue| queue.has_task);
         while self.peers.live().iter().any(is_sending) {
             if began.elapsed() > FLUSH_WAIT_MAX {
                 tracing::warn!("the node stops before the other nodes have accepted all its notifications");
-                return;
+                break;
             }
             tokio::time::sleep(FLUSH_PAUSE).await;
         }
+        let _ = tokio::time::timeout(FLUSH_WAIT_MAX, self.settle(coordinator, Duration::ZERO)).await;
+    }
+
+    async fn settle(&self, coordinator: &Arc<Coordinator>, quiet_for: Duration) {
+        if let Err(error) = self.backlog.settle(coordinator, quiet_for, || self.nodes_behind()).await {
+            tracing::debug!(%error, "cannot store which nodes lack notifications");
+        }
+    }
+
+    fn nodes_behind(&self) -> BTreeSet<NodeId> {
+        let queues = self.queues.lock();
+        queues.iter().filter(|(_, queue)| queue.has_news()).map(|(node, _)| *node).collect()
     }
 
     fn with_queue<T>(&self, to: NodeId, use_queue: impl FnOnce(&mut Queue) -> T) -> T {
@@ -207,9 +257,14 @@ impl Queue {
         !std::mem::replace(&mut self.has_task, true)
     }
 
+    /// Whether the node lacks notifications, or does not know of a gap.
+    fn has_news(&self) -> bool {
+        !self.transactions.is_empty() || self.given_up.is_some()
+    }
+
     /// The next message, with the number of its first notification. After `None` the task must end.
     fn next(&mut self, bytes_max: u64) -> Option<(u64, Vec<Notification>, Ages)> {
-        self.has_task = !self.transactions.is_empty() || self.given_up.is_some();
+        self.has_task = self.has_news();
         let mut ages = Ages { newest: Duration::ZERO, given_up: self.given_up.map(|at| at.elapsed()) };
         let mut notifications = Vec::new();
         let mut bytes = 0;

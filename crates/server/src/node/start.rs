@@ -684,6 +684,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let finishing = repair::lost_quorum::finish(&self.env, &self.engines.log, &coordinator);
         unless(failure(&self.engines, &status.store, peers.network()), finishing).await??;
         self.spawn_until_stop("advisory locks", node.free_lost_advisory_locks(Arc::new(peers.clone())));
+        self.spawn_until_stop("notifications", gateways.notifications().clone().run(node.clone()));
         // The only node of a cluster is its only gateway, until another node joins.
         node.set_sole_gateway(peers.network().nodes().len() == 1);
         let joined = node.clone();
