@@ -118,6 +118,10 @@ pub struct StartOptions {
     /// Address for health checks and metrics [default: 127.0.0.1:8433].
     #[arg(long, env = "HOLDFAST_HTTP_ADDR", value_name = "HOST:PORT")]
     pub http_addr: Option<String>,
+    /// More host names under which an insecure node shows its console. It always accepts IP addresses, localhost, and the
+    /// names in its HTTP, rpc and advertised addresses.
+    #[arg(long, env = "HOLDFAST_HTTP_HOSTS", value_name = "NAME,...", value_delimiter = ',')]
+    pub http_hosts: Vec<String>,
     /// Address at which other nodes reach this one [default: the rpc address].
     #[arg(long, env = "HOLDFAST_ADVERTISE_ADDR", value_name = "HOST:PORT")]
     pub advertise_addr: Option<String>,
@@ -338,6 +342,7 @@ impl StartOptions {
             sql_addr: self.sql_addr.or(file.sql_addr),
             rpc_addr: self.rpc_addr.or(file.rpc_addr),
             http_addr: self.http_addr.or(file.http_addr),
+            http_hosts: if self.http_hosts.is_empty() { file.http_hosts } else { self.http_hosts },
             advertise_addr: self.advertise_addr.or(file.advertise_addr),
             join: if self.join.is_empty() { file.join } else { self.join },
             bootstrap_expect: self.bootstrap_expect.or(file.bootstrap_expect),

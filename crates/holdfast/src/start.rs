@@ -71,6 +71,7 @@ struct NodeSettings {
     sql_addr: String,
     rpc_addr: String,
     http_addr: String,
+    http_hosts: Vec<String>,
     advertise_addr: Option<String>,
     security: Option<Security>,
     audit_file: Option<PathBuf>,
@@ -135,6 +136,10 @@ impl NodeSettings {
         if range_max_bytes < RANGE_BYTES_MIN {
             return Err(wrong("--range-max-bytes must be at least 1048576"));
         }
+        let is_in_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
+        if !options.http_hosts.iter().all(|name| name.chars().all(is_in_name)) {
+            return Err(wrong("--http-hosts must be host names without ports, such as db1,db1.example.com"));
+        }
         let history_bytes = options.history_bytes.unwrap_or(64 << 20);
         if (1..1 << 20).contains(&history_bytes) {
             return Err(wrong("--history-bytes must be 0 or at least 1MB"));
@@ -175,6 +180,7 @@ impl NodeSettings {
             sql_addr: addr(&options.sql_addr, SQL_ADDR),
             rpc_addr: addr(&options.rpc_addr, RPC_ADDR),
             http_addr: addr(&options.http_addr, HTTP_ADDR),
+            http_hosts: options.http_hosts.clone(),
             advertise_addr: options.advertise_addr.clone(),
             security,
             audit_file: options.audit_file.clone(),
@@ -428,6 +434,12 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         sql_addr: resolve("--sql-addr", &settings.sql_addr).await?,
         rpc_addr: resolve("--rpc-addr", &settings.rpc_addr).await?,
         http_addr: resolve("--http-addr", &settings.http_addr).await?,
+        http_hosts: settings
+            .http_hosts
+            .iter()
+            .chain([&settings.http_addr, &settings.rpc_addr])
+            .cloned()
+            .collect(),
         advertise_addr: settings.advertise_addr.clone(),
         security: settings.security.clone(),
         audit_file: settings.audit_file.clone(),

@@ -23,6 +23,8 @@ pub struct Config {
     pub rpc_addr: String,
     /// The address for health checks and metrics.
     pub http_addr: String,
+    /// The names under which an insecure node shows its console, besides addresses, `localhost` and the advertised name.
+    pub http_hosts: Vec<String>,
     /// Certificates, and the rules for logins. Without them nothing is encrypted, and nothing is checked.
     pub security: Option<Security>,
     /// The file for the audit log; `None` means the log of the node.

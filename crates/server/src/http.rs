@@ -1,12 +1,15 @@
 //! The HTTP port: `/healthz` (is alive), `/startupz` (has started), `/readyz` (can serve clients), `/metrics`
 //! (Prometheus). They answer from the first moment. All other paths belong to the pages of the running node.
 
+mod hosts;
+
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
 use axum::extract::connect_info::Connected;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
+use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::IncomingStream;
@@ -16,6 +19,7 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use tower_service::Service as _;
 
+pub use self::hosts::Hosts;
 use crate::console::Peer;
 
 /// The state of the node that the endpoints report.
@@ -145,13 +149,14 @@ impl Connected<IncomingStream<'_, Port>> for Peer {
 const ACCEPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
 
 /// Serves until `stop`.
-pub async fn serve(listener: Box<dyn Listener>, health: Arc<Health>, stop: CancellationToken) {
+pub async fn serve(listener: Box<dyn Listener>, health: Arc<Health>, hosts: Hosts, stop: CancellationToken) {
     let app = Router::new()
         .route("/healthz", get(healthz))
         .route("/startupz", get(startupz))
         .route("/readyz", get(readyz))
         .route("/metrics", get(metrics))
         .fallback(page)
+        .layer(middleware::from_fn_with_state(Arc::new(hosts), check_host))
         .with_state(health)
         .into_make_service_with_connect_info::<Peer>();
     let served =
@@ -159,6 +164,20 @@ pub async fn serve(listener: Box<dyn Listener>, health: Arc<Health>, stop: Cance
     if let Err(error) = served.await {
         tracing::error!(%error, "the HTTP port has failed");
     }
+}
+
+/// Probes and scrapers use whatever name their own configuration has for a node, so they are not held to [`Hosts`].
+async fn check_host(State(hosts): State<Arc<Hosts>>, request: Request, next: Next) -> Response {
+    let is_open = match request.uri().path() {
+        "/healthz" | "/startupz" | "/readyz" => true,
+        "/metrics" => !hosts::is_from_browser(request.headers()),
+        _ => false,
+    };
+    if is_open || hosts.admit(request.headers()) {
+        return next.run(request).await;
+    }
+    let why = "this insecure node does not answer to that name: use its IP address, or add the name to --http-hosts\n";
+    (StatusCode::MISDIRECTED_REQUEST, why).into_response()
 }
 
 /// 200 with `fine`, or 503 with the reason.

@@ -515,6 +515,7 @@ pub fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &We
         sql_addr: "0.0.0.0:5432".to_owned(),
         rpc_addr: "0.0.0.0:7433".to_owned(),
         http_addr: "0.0.0.0:8433".to_owned(),
+        http_hosts: Vec::new(),
         security: None,
         audit_file: None,
         external_io_dir: None,

@@ -128,7 +128,9 @@ impl Listening {
         }
         let (health, running) =
             (Arc::new(http::Health::new("opening the data directory")), StopOnDrop::default());
-        let http = env.spawn("http", http::serve(http_port.listener, health.clone(), running.stop.clone()));
+        let hosts = http::Hosts::of(&config);
+        let http =
+            env.spawn("http", http::serve(http_port.listener, health.clone(), hosts, running.stop.clone()));
         Ok(Listening {
             env,
             plain_net,

@@ -89,6 +89,7 @@ pub async fn start(
         sql_addr: any(),
         rpc_addr: any(),
         http_addr: any(),
+        http_hosts: Vec::new(),
         max_offset: Duration::from_millis(20),
         compatibility: Default::default(),
         connections_max: 100,
