@@ -81,16 +81,30 @@ impl FloatGauge {
     }
 }
 
-const BUCKETS: usize = 24;
+/// The last bucket with an upper end reaches to six days.
+const BUCKETS: usize = 40;
+/// Prometheus gets those up to 8 s, because each is a series.
+const RENDERED_BUCKETS: usize = 24;
 
-#[derive(Default, Debug)]
+#[derive(Debug)]
 struct HistogramCells {
     /// The last one has no upper end.
     buckets: [AtomicU64; BUCKETS + 1],
     sum_nanos: AtomicU64,
+    longest_micros: AtomicU64,
 }
 
-/// Counts durations in buckets, each twice as wide as the one before, from 1 µs to 8 s.
+impl Default for HistogramCells {
+    fn default() -> HistogramCells {
+        HistogramCells {
+            buckets: std::array::from_fn(|_| AtomicU64::new(0)),
+            sum_nanos: AtomicU64::new(0),
+            longest_micros: AtomicU64::new(0),
+        }
+    }
+}
+
+/// Counts durations in buckets, each twice as wide as the one before, from 1 µs on.
 #[derive(Clone, Default, Debug)]
 pub struct Histogram(Arc<Sharded<HistogramCells>>);
 
@@ -103,6 +117,13 @@ impl Histogram {
         let cells = self.0.local();
         cells.buckets[bucket].fetch_add(1, Ordering::Relaxed);
         cells.sum_nanos.fetch_add(nanos, Ordering::Relaxed);
+        if micros > cells.longest_micros.load(Ordering::Relaxed) {
+            cells.longest_micros.fetch_max(micros, Ordering::Relaxed);
+        }
+    }
+    /// The longest duration since the last call, in microseconds.
+    pub fn take_longest_micros(&self) -> u64 {
+        self.0.iter().map(|cells| cells.longest_micros.swap(0, Ordering::Relaxed)).max().unwrap_or(0)
     }
     /// The number of durations counted.
     pub fn count(&self) -> u64 {
@@ -221,12 +242,12 @@ fn render_histogram(out: &mut String, name: &str, labels: &str, h: &Histogram) {
     let sep = if labels.is_empty() { "" } else { "," };
     let mut seen = 0;
     let in_bucket = |i: usize| sum_of(h.0.iter().map(|cells| &cells.buckets[i]));
-    for i in 0..BUCKETS {
+    for i in 0..RENDERED_BUCKETS {
         seen += in_bucket(i);
         let le = (1u64 << i) as f64 / 1e6;
         let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"{le}\"}} {seen}");
     }
-    let count = seen + in_bucket(BUCKETS);
+    let count = seen + (RENDERED_BUCKETS..=BUCKETS).map(in_bucket).sum::<u64>();
     let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"+Inf\"}} {count}");
     let braced = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
     let sum = sum_of(h.0.iter().map(|cells| &cells.sum_nanos)) as f64 / 1e9;

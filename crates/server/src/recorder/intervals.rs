@@ -43,6 +43,7 @@ impl Intervals {
         let length = end.taken.duration_since(start.taken);
         let buckets = end.latency_buckets.iter().zip(&start.latency_buckets);
         let latencies: Vec<u64> = buckets.map(|(end, start)| end.saturating_sub(*start)).collect();
+        let longest_us = sql.counters.seconds.take_longest_micros();
         let sessions = sql.session_counts();
         let memory = base::heap::resident().unwrap_or_default();
         sql.close_statement_interval(length);
@@ -52,8 +53,8 @@ impl Intervals {
             statements: end.statements.saturating_sub(start.statements),
             errors: end.errors.saturating_sub(start.errors),
             retries: end.retries.saturating_sub(start.retries),
-            latency_p50_us: quantile_us(&latencies, 0.5),
-            latency_p99_us: quantile_us(&latencies, 0.99),
+            latency_p50_us: quantile_us(&latencies, longest_us, 0.5),
+            latency_p99_us: quantile_us(&latencies, longest_us, 0.99),
             cpu_us: micros(end.cpu.used.saturating_sub(start.cpu.used)),
             cpus: end.cpu.cores,
             memory_bytes: memory.anonymous + memory.of_files,
@@ -86,14 +87,15 @@ fn micros(duration: Duration) -> u64 {
 }
 
 /// Estimates a quantile from [buckets](base::metrics::Histogram::buckets), as Prometheus does: the values are taken to be
-/// spread evenly in their bucket, and those of the last one to be at its start. Without values it is 0.
-fn quantile_us(buckets: &[u64], quantile: f64) -> u64 {
+/// spread evenly in their bucket. The bucket of the longest value ends with it. Without values it is 0.
+fn quantile_us(buckets: &[u64], longest_us: u64, quantile: f64) -> u64 {
     let mut rank = buckets.iter().sum::<u64>() as f64 * quantile;
     for (index, count) in buckets.iter().enumerate().filter(|(_, count)| **count > 0) {
         let count = *count as f64;
         if rank <= count {
             let start = (1_u64 << index) / 2;
-            let end = if index + 1 == buckets.len() { start } else { 1_u64 << index };
+            let end = 1_u64 << index;
+            let end = if longest_us > start { end.min(longest_us) } else { end };
             return start + ((end - start) as f64 * rank / count).round() as u64;
         }
         rank -= count;
@@ -110,13 +112,14 @@ mod tests {
     #[test]
     fn quantiles_are_estimated_within_their_buckets() {
         let histogram = Histogram::default();
-        assert_eq!(quantile_us(&histogram.buckets(), 0.5), 0);
-        for micros in [vec![100; 80], vec![3000; 19], vec![u64::MAX]].concat() {
+        assert_eq!(quantile_us(&histogram.buckets(), 0, 0.5), 0);
+        for micros in [vec![100; 80], vec![3000; 19], vec![600_000_000]].concat() {
             histogram.observe(Duration::from_micros(micros));
         }
-        let buckets = histogram.buckets();
-        assert_eq!(quantile_us(&buckets, 0.5), 64 + 40);
-        assert!((2048..=4096).contains(&quantile_us(&buckets, 0.9)));
-        assert_eq!(quantile_us(&buckets, 1.0), 1_u64 << (buckets.len() - 2));
+        let (buckets, longest_us) = (histogram.buckets(), histogram.take_longest_micros());
+        assert_eq!(quantile_us(&buckets, longest_us, 0.5), 64 + 40);
+        assert!((2048..=4096).contains(&quantile_us(&buckets, longest_us, 0.9)));
+        assert_eq!(quantile_us(&buckets, longest_us, 1.0), 600_000_000);
+        assert_eq!(histogram.take_longest_micros(), 0);
     }
 }
