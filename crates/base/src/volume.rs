@@ -4,10 +4,12 @@ use std::io;
 use std::path::Path;
 
 /// The size and the free space of a file system.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Volume {
     /// Its size.
     pub total_bytes: u64,
+    /// What its files take. The rest is not all available: some blocks may be reserved for root.
+    pub used_bytes: u64,
     /// What a process without privileges can still write.
     pub available_bytes: u64,
 }
@@ -21,6 +23,7 @@ impl Volume {
         let counts = nix::sys::statvfs::statvfs(path)?;
         Ok(Volume {
             total_bytes: counts.fragment_size() * counts.blocks(),
+            used_bytes: counts.fragment_size() * counts.blocks().saturating_sub(counts.blocks_free()),
             available_bytes: counts.fragment_size() * counts.blocks_available(),
         })
     }

@@ -98,7 +98,7 @@ pub struct Metrics {
     pub cpus: f64,
     /// Its resident memory.
     pub memory_bytes: u64,
-    /// The size of the file system of its data.
+    /// The size of the file system of its data, without the free blocks that are reserved for root.
     pub disk_bytes: u64,
     /// How much of that is free.
     pub disk_free_bytes: u64,

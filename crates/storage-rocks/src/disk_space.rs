@@ -76,9 +76,10 @@ impl DiskSpace {
         self.level.load(Ordering::Relaxed) != Level::Ample as u8
     }
 
-    /// The size of the file system and its free space now, in bytes. Zero if unknown.
-    pub fn total_and_free(&self) -> (u64, u64) {
-        (total_bytes(&self.path), (self.free)(&self.path).unwrap_or(0))
+    /// The file system as it is now. What is not known is zero.
+    pub fn volume(&self) -> Volume {
+        let available_bytes = (self.free)(&self.path).unwrap_or(0);
+        Volume { available_bytes, ..Volume::of(&self.path).unwrap_or_default() }
     }
 
     /// Call this before a write of `bytes` bytes.

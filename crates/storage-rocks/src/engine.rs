@@ -485,10 +485,11 @@ impl Engine for RocksEngine {
             let cf = self.shared.column_family(self.shared.spaces[0]).ok()?;
             self.shared.db.property_int_value_cf(cf, property).ok().flatten()
         };
-        let (volume_bytes, volume_free_bytes) = self.shared.disk_space.total_and_free();
+        let volume = self.shared.disk_space.volume();
         EngineStats {
-            volume_bytes,
-            volume_free_bytes,
+            volume_bytes: volume.total_bytes,
+            volume_used_bytes: volume.used_bytes,
+            volume_free_bytes: volume.available_bytes,
             is_stalled: self.int_property("rocksdb.is-write-stopped") > 0
                 || self.int_property("rocksdb.actual-delayed-write-rate") > 0,
             disk_bytes: self.int_property("rocksdb.total-sst-files-size"),

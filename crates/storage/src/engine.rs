@@ -223,6 +223,8 @@ pub struct EngineStats {
     pub is_stalled: bool,
     /// Size of the file system that has the files.
     pub volume_bytes: u64,
+    /// Space of that file system that all its files take.
+    pub volume_used_bytes: u64,
     /// Space of that file system that this process can still use.
     pub volume_free_bytes: u64,
 }

@@ -84,9 +84,9 @@ pub fn cpu_percent(record: &Metrics) -> f64 {
     percent(record.cpu_us as f64, length_us(record) * record.cpus)
 }
 
-/// The part of its file system that was in use.
+/// The part of its file system that was in use, rounded up as by `df`.
 pub fn disk_percent(record: &Metrics) -> f64 {
-    percent(record.disk_bytes.saturating_sub(record.disk_free_bytes) as f64, record.disk_bytes as f64)
+    percent(record.disk_bytes.saturating_sub(record.disk_free_bytes) as f64, record.disk_bytes as f64).ceil()
 }
 
 fn percent(part: f64, whole: f64) -> f64 {

@@ -58,7 +58,7 @@ impl Intervals {
             cpu_us: micros(end.cpu.used.saturating_sub(start.cpu.used)),
             cpus: end.cpu.cores,
             memory_bytes: memory.anonymous + memory.of_files,
-            disk_bytes: self.disk.volume_bytes,
+            disk_bytes: self.disk.volume_used_bytes.saturating_add(self.disk.volume_free_bytes),
             disk_free_bytes: self.disk.volume_free_bytes,
             is_disk_full: std::mem::take(&mut self.was_full),
             sessions: sessions.sessions,
