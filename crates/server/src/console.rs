@@ -153,10 +153,10 @@ async fn show(
     request: Request,
 ) -> Response {
     let (request, _) = request.into_parts();
+    let query = Fields::of_url(&request.uri);
     let Some((user, observer)) = login::observer(&console, &request.headers, &peer).await else {
-        return Redirect::to("/login").into_response();
+        return Redirect::to(&login::link(page, &query)).into_response();
     };
-    let query = Fields::parse(request.uri.query().unwrap_or_default().as_bytes());
     let visit = Visit { console: &console, observer: &observer, query, now: console.parts.sql.now() };
     let (status, content) = match page.refusal(&observer) {
         Some(why) => (StatusCode::FORBIDDEN, layout::warning(why)),
@@ -168,7 +168,8 @@ async fn show(
             }
         },
     };
-    let frame = Frame { page: Some(page), user: user.as_deref(), sql: &console.parts.sql };
+    let frame =
+        Frame { page: Some(page), user: user.as_deref(), sql: &console.parts.sql, time: visit.query.time() };
     (status, frame.around(&content)).into_response()
 }
 

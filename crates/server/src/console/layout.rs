@@ -50,6 +50,16 @@ impl Page {
         self.path_and_title().0
     }
 
+    /// Its URL with a query.
+    pub fn link(self, query: &Fields) -> String {
+        query.link(self.path())
+    }
+
+    /// Whether it shows only the present, whatever time is chosen.
+    fn ignores_time(self) -> bool {
+        !matches!(self, Page::Nodes | Page::History | Page::Tables | Page::Statement | Page::Runbooks)
+    }
+
     fn path_and_title(self) -> (&'static str, &'static str) {
         match self {
             Page::Nodes => ("/", "Nodes"),
@@ -94,6 +104,8 @@ pub struct Frame<'a> {
     /// The role that has logged in.
     pub user: Option<&'a str>,
     pub sql: &'a exec::Node,
+    /// The chosen time, which the menu keeps.
+    pub time: Fields,
 }
 
 impl Frame<'_> {
@@ -111,12 +123,11 @@ impl Frame<'_> {
             return Document(html!("{}</head><body>{}</body></html>", head, body).markup());
         };
         let link = |page: &Page| {
-            let (path, title) = page.path_and_title();
             html!(
                 r#"<a href="{}" aria-current="{}">{}</a>"#,
-                path,
+                page.link(&self.time),
                 if *page == current { "page" } else { "false" },
-                title
+                page.path_and_title().1
             )
         };
         let account = match self.user {
@@ -126,19 +137,27 @@ impl Frame<'_> {
             ),
             None => Tone::Warn.badge("insecure"),
         };
+        let present = match current.ignores_time() && !self.time.get("until").is_empty() {
+            true => note(
+                "This page shows the present. Nodes, History and Tables keep the time that you have chosen.",
+            ),
+            false => Html::default(),
+        };
         let document = html!(
             r#"{}<script type="module" src="/console.js"></script></head><body>
 <header><strong>Holdfast</strong><nav>{}</nav><div class="account"><button id="pause" hidden>Pause</button>{}</div></header>
-<p id="stale" class="warning" role="alert" hidden></p>
-<main><div class="title"><h1>{}</h1><span>as seen by node {} at <time>{} UTC</time></span></div>{}</main>
-<footer><a href="/runbooks">runbooks</a><a href="/healthz">health</a><a href="/readyz">readiness</a><a href="/metrics">metrics</a></footer></body></html>"#,
+<p id="stale" class="warning" role="alert" hidden></p><p id="held" role="status" hidden></p>
+<main><div class="title"><h1>{}</h1><span>as seen by node {} at <time>{} UTC</time></span></div>{}{}</main>
+<footer><a href="{}">runbooks</a><a href="/healthz">health</a><a href="/readyz">readiness</a><a href="/metrics">metrics</a></footer></body></html>"#,
             head,
             Page::MENU.iter().map(link).collect::<Html>(),
             account,
             title,
             self.sql.coordinator.node().0,
             units::time(self.sql.now()),
-            content
+            present,
+            content,
+            Page::Runbooks.link(&self.time)
         );
         Document(document.markup())
     }
@@ -169,16 +188,15 @@ pub fn choices<'a>(query: &Fields, field: &str, all: impl Iterator<Item = (&'a s
     html!(r#"<div class="choices">{}</div>"#, all.enumerate().map(link).collect::<Html>())
 }
 
-/// A field for the text `q` of the query. The field `kept` stays as it is.
+/// A field for the text `q` of the query. The field `kept` and the time stay as they are.
 pub fn search(query: &Fields, hint: &str, kept: &str) -> Html {
     html!(
         r#"<form class="search"><input type="search" name="q" value="{}" placeholder="{}" aria-label="{}">
-<input type="hidden" name="{}" value="{}"><button>Filter</button></form>"#,
+{}<button>Filter</button></form>"#,
         query.get("q"),
         hint,
         hint,
-        kept,
-        query.get(kept)
+        hidden(query, &[kept, "until", "span"])
     )
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use exec::{Observer, Startup};
 
@@ -67,32 +67,53 @@ fn refuse_other_site() -> Response {
     (StatusCode::FORBIDDEN, "the form was sent by another site\n").into_response()
 }
 
+/// The URL of the login for a request of a page. It keeps the query, such as a chosen time, and the page in `to`.
+pub fn link(page: Page, query: &Fields) -> String {
+    match query.is_empty() {
+        true => "/login".to_owned(),
+        false => query.with("to", page.path()).link("/login"),
+    }
+}
+
+/// Where a login leads. Only pages of the console are possible, whatever the query says.
+fn destination(query: &Fields, observer: &Observer) -> String {
+    let wanted = Page::MENU.into_iter().chain(Page::LINKED).find(|page| page.path() == query.get("to"));
+    match wanted.filter(|page| page.refusal(observer).is_none()) {
+        Some(page) => page.link(&query.with("to", "")),
+        None if observer.sees_cluster() => Page::Nodes.link(&query.time()),
+        None => Page::Sessions.link(&query.time()),
+    }
+}
+
 /// `GET /login`
-pub async fn form(State(console): State<Arc<Console>>) -> Response {
+pub async fn form(State(console): State<Arc<Console>>, url: Uri) -> Response {
     match console.parts.sql.config.secure {
-        true => page(&console, StatusCode::OK, None, ("", DATABASE)),
+        true => page(&console, &Fields::of_url(&url), StatusCode::OK, None, ("", DATABASE)),
         false => Redirect::to("/").into_response(),
     }
 }
 
 fn page(
     console: &Console,
+    query: &Fields,
     status: StatusCode,
     error: Option<&str>,
     (user, database): (&str, &str),
 ) -> Response {
     let content = html!(
-        r#"{}<form method="post" action="/login">
+        r#"{}<form method="post" action="{}">
 <label>Role<input name="user" value="{}" autocomplete="username" autocapitalize="none" required autofocus></label>
 <label>Password<input name="password" type="password" autocomplete="current-password" required></label>
 <label>Database<input name="database" value="{}" autocapitalize="none" required></label>
 <button>Log in</button></form>{}"#,
         error.map(layout::warning).unwrap_or_default(),
+        query.link("/login"),
         user,
         database,
         layout::note("Use a SQL role that has a password. Members of pg_monitor see the whole cluster.")
     );
-    (status, Frame { page: None, user: None, sql: &console.parts.sql }.around(&content)).into_response()
+    let frame = Frame { page: None, user: None, sql: &console.parts.sql, time: Fields::default() };
+    (status, frame.around(&content)).into_response()
 }
 
 /// `POST /login`
@@ -107,15 +128,31 @@ pub async fn log_in(
     if is_from_elsewhere(request.headers()) {
         return refuse_other_site();
     }
-    let late =
-        || page(&console, StatusCode::REQUEST_TIMEOUT, Some("the login has taken too long"), ("", DATABASE));
-    tokio::time::timeout(LOGIN_WITHIN, check(&console, peer, request)).await.unwrap_or_else(|_| late())
+    let query = Fields::of_url(request.uri());
+    let late = || {
+        page(
+            &console,
+            &query,
+            StatusCode::REQUEST_TIMEOUT,
+            Some("the login has taken too long"),
+            ("", DATABASE),
+        )
+    };
+    tokio::time::timeout(LOGIN_WITHIN, check(&console, &query, peer, request))
+        .await
+        .unwrap_or_else(|_| late())
 }
 
-async fn check(console: &Console, peer: String, request: Request) -> Response {
+async fn check(console: &Console, query: &Fields, peer: String, request: Request) -> Response {
     let (request, body) = request.into_parts();
     let Ok(body) = axum::body::to_bytes(body, BODY_BYTES_MAX).await else {
-        return page(console, StatusCode::PAYLOAD_TOO_LARGE, Some("the form is too long"), ("", DATABASE));
+        return page(
+            console,
+            query,
+            StatusCode::PAYLOAD_TOO_LARGE,
+            Some("the form is too long"),
+            ("", DATABASE),
+        );
     };
     let form = Fields::parse(&body);
     let user = form.get("user");
@@ -130,7 +167,13 @@ async fn check(console: &Console, peer: String, request: Request) -> Response {
     let (pass, observer) = match console.parts.gateway.log_in(startup, form.get("password").into()).await {
         Ok(admitted) => admitted,
         Err(error) => {
-            return page(console, StatusCode::FORBIDDEN, Some(&error.fields().message), (user, database));
+            return page(
+                console,
+                query,
+                StatusCode::FORBIDDEN,
+                Some(&error.fields().message),
+                (user, database),
+            );
         }
     };
     if let Some(earlier) = token(console, &request.headers) {
@@ -138,11 +181,10 @@ async fn check(console: &Console, peer: String, request: Request) -> Response {
     }
     let Some(token) = console.logins.add(user.to_owned(), pass) else {
         let why = Some("the node cannot get random numbers");
-        return page(console, StatusCode::SERVICE_UNAVAILABLE, why, (user, database));
+        return page(console, query, StatusCode::SERVICE_UNAVAILABLE, why, (user, database));
     };
     let cookie = format!("{}={token}; {COOKIE_OPTIONS}", cookie_name(console));
-    let first = if observer.sees_cluster() { Page::Nodes } else { Page::Sessions };
-    ([(header::SET_COOKIE, cookie)], Redirect::to(first.path())).into_response()
+    ([(header::SET_COOKIE, cookie)], Redirect::to(&destination(query, &observer))).into_response()
 }
 
 /// `POST /logout`

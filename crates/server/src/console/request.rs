@@ -2,10 +2,13 @@
 
 use std::fmt;
 
-/// Further fields are ignored. The console has at most five.
+use axum::http::Uri;
+
+/// Further fields are ignored. The console has at most seven.
 const FIELDS_MAX: usize = 8;
 
 /// Names and values. `Display` encodes them again.
+#[derive(Default)]
 pub struct Fields(Vec<(String, String)>);
 
 impl Fields {
@@ -16,6 +19,26 @@ impl Fields {
             Some((decode(&field[..at]), decode(&field[at + 1..])))
         };
         Fields(encoded.split(|byte| *byte == b'&').filter_map(field).take(FIELDS_MAX).collect())
+    }
+
+    /// Reads the query of a URL.
+    pub fn of_url(url: &Uri) -> Fields {
+        Fields::parse(url.query().unwrap_or_default().as_bytes())
+    }
+
+    /// Only the fields that choose a time. Links to other pages carry them.
+    pub fn time(&self) -> Fields {
+        Fields::default().with("until", self.get("until")).with("span", self.get("span"))
+    }
+
+    /// The URL of a path with these fields.
+    pub fn link(&self, path: &str) -> String {
+        if self.is_empty() { path.to_owned() } else { format!("{path}?{self}") }
+    }
+
+    /// Whether there are no fields.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// The value of a field; empty if there is none.
@@ -44,7 +67,11 @@ impl fmt::Display for Fields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let encode = |text: &str| -> String {
             let byte = |b: u8| {
-                if b.is_ascii_alphanumeric() { char::from(b).to_string() } else { format!("%{b:02X}") }
+                if b.is_ascii_alphanumeric() || b == b'-' {
+                    char::from(b).to_string()
+                } else {
+                    format!("%{b:02X}")
+                }
             };
             text.bytes().map(byte).collect()
         };

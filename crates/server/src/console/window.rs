@@ -1,7 +1,7 @@
 //! [`Window`]: the time that a page shows, and the controls that choose it.
 
 use super::html::Html;
-use super::layout::{choices, warning};
+use super::layout::{choices, hidden, warning};
 use super::request::Fields;
 use super::units;
 
@@ -65,7 +65,7 @@ impl Window {
     /// Keeps the script from refreshing a page that shows nothing but this window, once that cannot change.
     pub fn still(self, now: i64) -> Html {
         match !self.is_live && self.to + SETTLED_AFTER < now {
-            true => html!(r#"<span id="still" hidden></span>"#),
+            true => html!(r#"<span id="still" hidden>this time is over</span>"#),
             false => Html::default(),
         }
     }
@@ -84,19 +84,14 @@ impl Window {
             false => Html::default(),
         };
         let offered = SPANS.iter().find(|(seconds, _)| seconds.parse::<i64>() == Ok(self.span() / SECOND));
-        let hidden = |name: &str| match query.get(name) {
-            "" => Html::default(),
-            value => html!(r#"<input type="hidden" name="{}" value="{}">"#, name, value),
-        };
         html!(
             r#"{}<div class="controls">{}<form class="choices"><label>{} until
-<input type="datetime-local" step="1" name="until" value="{}"> UTC</label>{}{}<button>Show</button>{}{}</form></div>"#,
+<input type="datetime-local" step="1" name="until" value="{}"> UTC</label>{}<button>Show</button>{}{}</form></div>"#,
             unreadable,
             choices(query, "span", SPANS.iter().map(|(seconds, title)| (*seconds, (*title).to_owned()))),
             offered.map_or_else(|| units::between(self.from, self.to), |(_, title)| (*title).to_owned()),
             field(self.to),
-            hidden("span"),
-            hidden(kept),
+            hidden(query, &["span", kept]),
             ending(&field(self.from), "Earlier"),
             forward
         )
