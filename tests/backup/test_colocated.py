@@ -1,6 +1,7 @@
 """Backups, streams, zones, ranges and row TTL of tables with a distribution column (docs/sql/colocation.md)."""
 
 import json
+import re
 
 import pytest
 
@@ -95,7 +96,7 @@ def test_a_group_shares_its_ranges_and_its_zone(shop):
     run(shop, "SHOW RANGES FROM TABLE totals", notices=notices)
     assert notices == [f"{shard} lies in several ranges"]
     page = shop.get("/ranges?q=totals")
-    assert "holdfast.orders, holdfast.totals" in page and f"{shard}/orders/orders_pkey/7/47" in page
+    assert "holdfast.public.orders, holdfast.public.totals" in re.sub(r"</?a\b[^>]*>", "", page) and f"{shard}/orders/orders_pkey/7/47" in page
     run(shop, "CREATE TABLE plain (LIKE totals, PRIMARY KEY (tenant)); INSERT INTO plain TABLE totals")
     assert 1 <= one(shop, "SELECT pg_relation_size('totals')::float / pg_relation_size('plain') AS ratio").ratio < 2
 

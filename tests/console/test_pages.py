@@ -47,7 +47,7 @@ def test_a_cluster_with_lock_waits_across_nodes(cluster, visit):
         desktop, phone = visit(nodes[2], "/hot-ranges"), visit(nodes[0], device=PHONE)
         # Earlier requests are forgotten with time, and the leadership may have moved.
         with connect(nodes[0]) as reader, load(1, lambda *_: reader.execute(f'''SELECT pg_sleep(0.05) FROM "{HOSTILE}" WHERE k = '<script>' ''')):
-            expect(cell(row(desktop, "/</code><script> to <max>"), "Tables and keys")).to_contain_text(f"holdfast.{HOSTILE}")
+            expect(cell(row(desktop, "/</code><script> to <max>"), "Tables and keys")).to_contain_text(f"holdfast.public.{HOSTILE}")
             expect(cell(row(desktop, "/</code><script> to <max>"), "Cores")).to_contain_text(".", timeout=30_000)
         for page in (desktop, phone):
             go(page, "Sessions")
@@ -130,10 +130,10 @@ def test_many_ranges_are_shown_in_pages(fresh_node, visit):
     expect(page.locator("tbody tr")).to_have_count(100)
     page.get_by_role("link", name="Next").click()
     expect(page.get_by_text("101 to 111 of 111")).to_be_visible()
-    expect(page.locator("tbody tr").last).to_contain_text("other.b/b/b_pkey/109 to <max>")
+    expect(page.locator("tbody tr").last).to_contain_text("other.public.b/b/b_pkey/109 to <max>")
     page.get_by_role("link", name="floor 0").click()
     expect(page.get_by_text("No range matches")).to_be_visible()
-    page.goto("/ranges?q=holdfast.a&page=99999999999999999999")
+    page.goto("/ranges?q=holdfast.public.a&page=99999999999999999999")
     expect(cell(page.locator("tbody tr"), "Range")).to_have_text(["1"])
 
 

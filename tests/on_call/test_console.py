@@ -3,6 +3,7 @@
 import html
 import re
 import ssl
+import subprocess
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -137,6 +138,39 @@ def test_the_tables_have_sizes_old_statistics_unused_indexes_and_wasteful_statem
     assert "<img idle>" in words(section(page, "indexes")) and "pkey" not in section(page, "indexes")
     assert "SELECT k FROM" in words(section(page, "reads"))
     assert HOSTILE in words(section(page, "statistics"))
+
+
+def test_tables_and_ranges_give_a_table_one_name_and_lead_to_each_other(ops):
+    name = f"holdfast.public.{HOSTILE}"
+    ranges = ops.get(link(section(ops.get("/tables?span=600"), "sizes"), name))
+    assert "Leaseholder" in ranges and f"Only the table {name} is shown" in words(ranges)
+    back = link(ranges, name)
+    assert back.startswith("/tables?span=600&") and name in words(section(ops.get(back), "sizes"))
+    assert "No range matches" in ops.get("/ranges?table=holdfast.public.none")
+
+
+def test_the_disk_in_use_is_that_of_df(past, ops):
+    """The blocks that are reserved for root counted as used."""
+    def agrees():
+        of_df = subprocess.run(["df", "--output=pcent", past.directory], capture_output=True, text=True, check=True).stdout.split()[-1]
+        return f'"Most disk in use">{of_df.replace("%", " %")}<' in ops.get("/history?span=3")
+
+    eventually(agrees, interval=0.5)
+
+
+def test_the_login_and_the_menu_keep_the_chosen_time(past):
+    chosen = "until=2020-02-03T04%3A05&span=60"
+    for role, path, expected in [("ops", "/tables", "/tables"), ("ann", "/history", "/history"), ("ann", "/tables", "/sessions")]:
+        console = Console(past, role)
+        console.opener.open(f"{console.origin}/logout", b"", 30).close()
+        with console.opener.open(f"{console.origin}{path}?{chosen}", timeout=30) as form:
+            action = html.unescape(re.search(r'action="([^"]*)"', form.read().decode())[1])
+        with console.opener.open(console.origin + action, f"user={role}&password=p".encode(), 30) as page:
+            assert page.url == f"{console.origin}{expected}?{chosen}"
+            assert link(console.get(link(page.read().decode(), "Jobs")), "History") == f"/history?{chosen}"
+    # Only a page of the console can be the destination.
+    with console.opener.open(f"{console.origin}/login?to=/metrics", b"user=ops&password=p", 30) as page:
+        assert page.url == f"{console.origin}/"
 
 
 def test_a_role_sees_only_its_own_past(past, ops):

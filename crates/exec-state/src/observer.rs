@@ -16,6 +16,7 @@ use crate::api::Startup;
 use crate::login::Credentials;
 use crate::node::Node;
 use crate::statement_stats::StatementKey;
+use crate::table_reports::TableName;
 
 /// How long a login waits for the present catalog.
 const LOGIN_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -171,11 +172,7 @@ impl Observer {
         for (number, database) in open.enumerate() {
             names.catalogs.push(SessionCatalog::new(self.catalog.clone(), database.id, "", "", None));
             for table in self.catalog.tables(database.id).filter(|table| !table.indexes.is_empty()) {
-                let schema = self.catalog.schema_by_id(table.schema).map_or("", |schema| &schema.name);
-                let name = match schema {
-                    "public" => format!("{}.{}", database.name, table.name),
-                    _ => format!("{}.{schema}.{}", database.name, table.name),
-                };
+                let name = TableName::of(&self.catalog, table);
                 if let Some(group) = table.shard_group() {
                     names.tables.push((group.span(), name.clone(), number));
                 }
@@ -193,22 +190,17 @@ impl Observer {
 pub struct KeyNames {
     /// The span and the name of each table, and the place of its database in `catalogs`. In key order.
     /// A table in shards has the span of its group, and a second entry if it has other indexes.
-    tables: Vec<(Span, String, usize)>,
+    tables: Vec<(Span, TableName, usize)>,
     catalogs: Vec<SessionCatalog>,
 }
 
 impl KeyNames {
     /// The tables that have keys in a span.
-    pub fn tables_in(&self, span: &Span) -> impl ExactSizeIterator<Item = &str> {
+    pub fn tables_in(&self, span: &Span) -> impl ExactSizeIterator<Item = &TableName> {
         let first = self.tables.partition_point(|(table, ..)| table.end <= span.start);
         let end = self.tables.partition_point(|(table, ..)| table.start < span.end);
-        let mut names: Vec<&str> = self
-            .tables
-            .get(first..end)
-            .unwrap_or_default()
-            .iter()
-            .map(|(_, name, _)| name.as_str())
-            .collect();
+        let mut names: Vec<&TableName> =
+            self.tables.get(first..end).unwrap_or_default().iter().map(|(_, name, _)| name).collect();
         let mut seen = std::collections::BTreeSet::new();
         names.retain(|name| seen.insert(*name));
         names.into_iter()

@@ -31,7 +31,7 @@ pub struct TableReports {
 
 /// One table.
 pub struct TableReport {
-    /// Its name, with its schema.
+    /// See [`TableName::full`].
     pub name: String,
     /// As `pg_table_size`.
     pub bytes: u64,
@@ -58,12 +58,37 @@ pub struct TableCounts {
     pub scans: u64,
 }
 
+/// How the console names a table.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TableName {
+    /// `database.schema.table`
+    pub full: String,
+    /// The name of its database.
+    pub database: String,
+    /// Whether it has a [`TableReport`].
+    pub has_report: bool,
+}
+
+impl TableName {
+    pub(crate) fn of(catalog: &Snapshot, table: &TableDescriptor) -> TableName {
+        let database = catalog.database_by_id(table.database).map_or("", |database| database.name.as_str());
+        let schema = catalog.schema_by_id(table.schema).map_or("", |schema| &schema.name);
+        TableName {
+            full: format!("{database}.{schema}.{}", table.name),
+            database: database.to_owned(),
+            has_report: has_report(catalog, table),
+        }
+    }
+}
+
 /// The tables of a database that have a report.
 fn reported(catalog: &Snapshot, database: DescriptorId) -> impl Iterator<Item = &TableDescriptor> {
-    catalog.tables(database).map(|table| &**table).filter(move |table| {
-        let is_lasting = catalog.schema_by_id(table.schema).is_some_and(|schema| schema.temporary.is_none());
-        is_lasting && table.kind == RelationKind::Table && !table.is_partitioned()
-    })
+    catalog.tables(database).map(|table| &**table).filter(move |table| has_report(catalog, table))
+}
+
+fn has_report(catalog: &Snapshot, table: &TableDescriptor) -> bool {
+    let is_lasting = catalog.schema_by_id(table.schema).is_some_and(|schema| schema.temporary.is_none());
+    is_lasting && table.kind == RelationKind::Table && !table.is_partitioned()
 }
 
 impl Node {
@@ -121,11 +146,10 @@ fn report(
         changes: number(counters.since(table.id, Counter::Changes, Counter::ChangesAtAnalyze)).unwrap_or(0),
         scans: number(counters.shown(table.id, Counter::Scans)).unwrap_or(0),
     });
-    let schema = catalog.schema_by_id(table.schema).map_or("", |schema| &schema.name);
     let taken = catalog.statistics(table.id).map(|statistics| statistics.taken);
     let secondary = table.indexes.iter().skip(1);
     TableReport {
-        name: format!("{schema}.{}", table.name),
+        name: TableName::of(catalog, table).full,
         bytes: bytes_of(table.id),
         index_bytes: secondary.clone().map(|index| bytes_of(index.oid)).sum(),
         counts,

@@ -200,6 +200,27 @@ pub fn search(query: &Fields, hint: &str, kept: &str) -> Html {
     )
 }
 
+/// Makes a form keep some fields of the query.
+pub fn hidden(query: &Fields, names: &[&str]) -> Html {
+    let input = |name: &&str| match query.get(name) {
+        "" => Html::default(),
+        value => html!(r#"<input type="hidden" name="{}" value="{}">"#, name, value),
+    };
+    names.iter().map(input).collect()
+}
+
+/// Says that the field `table` of the query hides the other tables.
+pub fn only_table(query: &Fields) -> Html {
+    match query.get("table") {
+        "" => Html::default(),
+        name => html!(
+            r#"<p class="note">Only the table {} is shown. <a href="?{}">Show all tables</a></p>"#,
+            name,
+            query.with("page", "").with("table", "")
+        ),
+    }
+}
+
 /// One of several tables of a page, with its id and its title. It shows its first rows, unless the field `all` names it.
 pub fn section<T>(
     query: &Fields,

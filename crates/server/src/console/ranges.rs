@@ -6,11 +6,12 @@ use std::time::Duration;
 use base::unicode;
 use base::{NodeId, RangeId, Span};
 use exec::KeyNames;
+use exec::table_reports::TableName;
 use proto::{RangeMode, RangeStatus};
 
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, code, optional, table, text};
-use super::layout::{choices, note, paged, search, warning};
+use super::layout::{Page, choices, note, only_table, paged, search, warning};
 use super::{Visit, units};
 use crate::cluster::calls::Call;
 use crate::cluster::range_status::covers;
@@ -83,15 +84,30 @@ fn mode(mode: RangeMode) -> Html {
 }
 
 /// The tables of a range, and its bounds.
-fn contents(names: &KeyNames, span: &Span) -> Html {
-    let system = (span.start < exec::first_row_key()).then_some("system keys");
-    let tables = names.tables_in(span);
+fn contents(visit: &Visit<'_>, names: &KeyNames, span: &Span) -> Html {
+    let system = (span.start < exec::first_row_key()).then(|| text("system keys"));
+    let mut tables: Vec<&TableName> = names.tables_in(span).collect();
+    // The table that was asked for must not be among those that are only counted.
+    tables.sort_by_key(|table| table.full != visit.query.get("table"));
+    let linked = |table: &TableName| {
+        let query = visit.query.time().with("database", &table.database).with("table", &table.full);
+        match table.has_report {
+            true => html!(r#"<a href="{}">{}</a>"#, Page::Tables.link(&query), table.full),
+            false => text(&table.full),
+        }
+    };
+    let listed = |(at, name): (usize, Html)| html!("{}{}", if at == 0 { "" } else { ", " }, name);
     let more =
         tables.len().checked_sub(TABLES_MAX).filter(|more| *more > 0).map(|more| format!(" and {more} more"));
     let [start, end] = [&span.start, &span.end].map(|key| code(&names.key(key), KEY_BYTES_MAX));
     html!(
         "{}{}<small>{} to {}</small>",
-        system.into_iter().chain(tables.take(TABLES_MAX)).collect::<Vec<_>>().join(", "),
+        system
+            .into_iter()
+            .chain(tables.into_iter().take(TABLES_MAX).map(linked))
+            .enumerate()
+            .map(listed)
+            .collect::<Html>(),
         optional(more),
         start,
         end
@@ -133,9 +149,13 @@ pub async fn all(visit: &Visit<'_>) -> Html {
             || wanted.parse() == Ok(range.descriptor.id.0)
             || names
                 .tables_in(&range.descriptor.span)
-                .any(|table| unicode::to_lowercase(table).contains(&wanted))
+                .any(|table| unicode::to_lowercase(&table.full).contains(&wanted))
     };
     let mut found: Vec<&RangeStatus> = listed.as_deref().unwrap_or_default().iter().filter(matches).collect();
+    let only = query.get("table");
+    found.retain(|range| {
+        only.is_empty() || names.tables_in(&range.descriptor.span).any(|table| table.full == only)
+    });
     let counted = |name: &str, count: usize| format!("{name} {}", units::count(count as u64));
     let modes = RangeMode::ALL.map(|mode| {
         (mode.name(), counted(mode.name(), found.iter().filter(|range| range.mode == mode).count()))
@@ -147,7 +167,7 @@ pub async fn all(visit: &Visit<'_>) -> Html {
         [
             name(&range.descriptor),
             mode(range.mode),
-            contents(&names, &range.descriptor.span),
+            contents(visit, &names, &range.descriptor.span),
             replicas(visit, range),
             optional(range.leaseholder.map(|node| node.0)),
             text(units::bytes(range.bytes)),
@@ -164,10 +184,11 @@ pub async fn all(visit: &Visit<'_>) -> Html {
         Number("Requests/s"),
     ];
     html!(
-        r#"{}<div class="controls">{}{}</div>{}{}{}"#,
+        r#"{}<div class="controls">{}{}</div>{}{}{}{}"#,
         warnings(&listed),
         modes,
         search(query, "Table or range id", "mode"),
+        only_table(query),
         table(columns, rows, "No range matches."),
         pages,
         note(
@@ -210,7 +231,7 @@ pub async fn hot(visit: &Visit<'_>) -> Html {
                 load.requests
             ),
             text(units::rate(load.writes)),
-            contents(&names, &range.descriptor.span),
+            contents(visit, &names, &range.descriptor.span),
             [hot_key, not_split].into_iter().flatten().collect(),
             optional(range.leaseholder.map(|node| node.0)),
             mode(range.mode),
@@ -250,7 +271,11 @@ pub async fn decisions(visit: &Visit<'_>) -> Html {
             event.error.as_ref().map(|error| html!("<small>{} {}</small>", Tone::Bad.badge("failed"), error));
         [
             text(units::time(exec::to_postgres(event.at))),
-            html!(r#"<a href="/ranges?q={}">{}</a>"#, event.range.0, event.range.0),
+            html!(
+                r#"<a href="{}">{}</a>"#,
+                Page::Ranges.link(&visit.query.time().with("q", &event.range.0.to_string())),
+                event.range.0
+            ),
             html!("{}{}{}", event.change, key.unwrap_or_default(), error.unwrap_or_default()),
             text(&event.reason),
             text(event.node.0),

@@ -8,7 +8,7 @@ use history::Kind;
 use super::costs::Cost;
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, optional, table, text};
-use super::layout::{choices, note, section, warning};
+use super::layout::{Page, choices, note, only_table, section, warning};
 use super::past::Past;
 use super::{Visit, statement, units};
 
@@ -27,11 +27,14 @@ pub async fn page(visit: &Visit<'_>) -> Html {
     else {
         return html!(r#"<p class="empty">There are no tables to show.</p>"#);
     };
-    let links =
-        choices(&visit.query, "database", databases.iter().map(|(_, name)| (*name, (*name).to_owned())));
+    let links = choices(
+        &visit.query.with("table", ""),
+        "database",
+        databases.iter().map(|(_, name)| (*name, (*name).to_owned())),
+    );
     let name = format!("tables of {oid}");
     let content = visit.console.pages.get(visit, &name, Box::pin(of_database(visit, oid))).await;
-    html!(r#"<div class="controls">{}</div>{}"#, links, *content)
+    html!(r#"<div class="controls">{}</div>{}{}"#, links, only_table(&visit.query), *content)
 }
 
 async fn of_database(visit: &Visit<'_>, database: u32) -> Html {
@@ -39,6 +42,7 @@ async fn of_database(visit: &Visit<'_>, database: u32) -> Html {
     let kinds = [Kind::Statement];
     let (mut reports, past) =
         tokio::join!(visit.parts().sql.table_reports(database), Past::read(visit, window, &kinds, None));
+    reports.tables.retain(|report| ["", report.name.as_str()].contains(&visit.query.get("table")));
     reports.tables.sort_by_key(|report| Reverse(report.bytes + report.index_bytes));
     let mut parts = vec![visit.missing(&reports.missing, "Its last counts are missing.")];
     if !reports.has_all_sizes {
@@ -62,7 +66,7 @@ fn sizes(visit: &Visit<'_>, reports: &TableReports) -> Html {
         let taken =
             report.analyzed_at.map(|at| html!("<small>taken {} ago</small>", units::between(at, visit.now)));
         [
-            text(&report.name),
+            with_ranges(visit, &report.name),
             html!(
                 r#"{}<progress max="{}" value="{}"></progress>"#,
                 units::bytes(report.bytes + report.index_bytes),
@@ -97,6 +101,12 @@ fn sizes(visit: &Visit<'_>, reports: &TableReports) -> Html {
     )
 }
 
+/// The name of a table, as a link to its ranges.
+fn with_ranges(visit: &Visit<'_>, name: &str) -> Html {
+    let link = Page::Ranges.link(&visit.query.time().with("table", name));
+    html!(r#"<a href="{}" title="Its ranges">{}</a>"#, link, name)
+}
+
 fn needs_analyze(report: &TableReport) -> bool {
     report.counts.is_some_and(|counts| match report.is_analyzed {
         true => counts.changes >= CHANGES_MIN.0 + counts.rows / CHANGES_MIN.1,
@@ -127,7 +137,9 @@ fn unused_indexes(visit: &Visit<'_>, reports: &TableReports) -> Html {
         false => "Without the counts of all nodes, no index is called unused.",
     };
     section(&visit.query, ("indexes", "Unused indexes"), &all, |shown| {
-        let rows = shown.iter().map(|(index, of, bytes)| [text(index), text(of), text(units::bytes(*bytes))]);
+        let rows = shown
+            .iter()
+            .map(|(index, of, bytes)| [text(index), with_ranges(visit, of), text(units::bytes(*bytes))]);
         table([Long("Index"), Long("Table"), Number("Size")], rows, if_empty)
     })
 }
