@@ -126,6 +126,7 @@ def test_a_statement_has_its_plans_and_the_call_that_pins_one(past, ops):
     page = ops.get(path)
     by_index, scan = re.findall(r'<article class="plan">.*?</article>', page, re.S)
     assert f"{HOSTILE}_v_key" in words(by_index) and "rows read by a call1,200" in words(scan)
+    assert f'index "{HOSTILE}_v_key" of table "{HOSTILE}" was dropped' in words(by_index) and "pin_plan" not in by_index
     assert re.search("plan 1.*plan 2", words(section(page, "changes")))
 
     past.sql(re.search(r"SELECT holdfast_pin_plan.*?;", scan)[0])

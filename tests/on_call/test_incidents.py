@@ -153,7 +153,9 @@ def a_plan_turns_bad(stage):
         trail.follow("Worse plan")
         good, bad = trail.page.locator(".plan").first, trail.page.locator(".plan").last
         expect(good).to_contain_text("customers_by_hash")
-        expect(good.locator(".call")).to_have_text(re.compile(r"SELECT holdfast_pin_plan\(-?\d+, -?\d+\);"))
+        expect(good.locator(".warning")).to_contain_text('index "customers_by_hash" of table "customers" was dropped')
+        expect(good.locator(".call")).to_have_count(0)
+        expect(bad.locator(".call")).to_have_text(re.compile(r"SELECT holdfast_pin_plan\(-?\d+, -?\d+\);"))
         expect(bad).to_contain_text("slower than plan 1")
         expect(bad).not_to_contain_text("customers_by_hash")
         trail.click(trail.rows("changes").first.get_by_role("link"))

@@ -133,6 +133,11 @@ impl Node {
         self.record_event("pin ignored", detail, Some(session.client()));
     }
 
+    /// Why the plan with this outline is no longer possible: a table or an index is gone. It needs no quorum.
+    pub fn plan_misfit(&self, outline: &[u8]) -> Option<String> {
+        missing(&record::pin_of(outline)?, &self.catalog.latest())
+    }
+
     /// The pins of all databases. It needs no quorum.
     pub fn plan_pins_known(&self) -> Vec<PinStatus> {
         let catalog = self.catalog.latest();

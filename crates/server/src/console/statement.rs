@@ -164,9 +164,13 @@ fn plan(visit: &Visit<'_>, plans: &[Cost<'_>], at: usize, pins: &[PinStatus]) ->
         ("round trips of a call", units::rate(plan.per_call(|it| it.round_trips))),
     ];
     let figure = |(what, figure): (&str, String)| html!("<div><dt>{}</dt><dd>{}</dd></div>", what, figure);
-    let pin = match plan.intervals.iter().all(|it| it.outline.is_empty()) {
-        true => note("This plan cannot be pinned."),
-        false => html!(
+    let outline = plan.intervals.iter().map(|it| &it.outline).rfind(|outline| !outline.is_empty());
+    let pin = match outline.map(|outline| visit.parts().sql.plan_misfit(outline)) {
+        None => note("This plan cannot be pinned."),
+        Some(Some(why)) => warning(format!(
+            "This plan is no longer possible: {why}. A pin cannot bring it back: create that again as it was."
+        )),
+        Some(None) => html!(
             r#"<p class="note">To pin it, run this in the database {}:</p><pre class="call">SELECT holdfast_pin_plan({}, {});</pre>"#,
             database(visit, last.database),
             last.query_id.cast_signed(),
