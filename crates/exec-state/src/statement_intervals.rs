@@ -235,12 +235,16 @@ fn sum_up(sum: &mut StatementInterval, other: &StatementInterval) {
 }
 
 impl Node {
-    /// Records the calls that have ended since the last interval did.
-    pub fn close_statement_interval(&self, interval: Duration) {
+    /// Records the calls that have ended since the last interval did, and returns these records.
+    pub fn close_statement_interval(&self, interval: Duration) -> Vec<StatementInterval> {
         let (at, interval_us) = (self.now(), nanos(interval) / 1000);
+        let mut all = Vec::new();
         for counts in self.statement_stats.close_interval() {
-            self.record(Record::Statement(StatementInterval { at, interval_us, ..counts }));
+            let record = StatementInterval { at, interval_us, ..counts };
+            self.record(Record::Statement(record.clone()));
+            all.push(record);
         }
+        all
     }
 }
 

@@ -15,13 +15,16 @@ pub struct Query {
     pub to: i64,
     /// Only records of the statement with this fingerprint. Metrics and events have none.
     pub query_id: Option<u64>,
-    /// Only records of the roles with these OIDs. See [`Record::role`].
+    /// Only records of the roles with these OIDs. See [`Record::role`] and [`Query::NO_ROLE`].
     pub roles: Option<Vec<u32>>,
     /// If more records match, the answer has the newest ones.
     pub limit: usize,
 }
 
 impl Query {
+    /// Among the roles, it asks for the records of none, such as the events of nodes. Release 0.5.0 finds nothing for it.
+    pub const NO_ROLE: u32 = u32::MAX;
+
     /// Whether the record is one of those that are asked for.
     pub fn matches(&self, record: &Record) -> bool {
         let query_id = match record {
@@ -33,6 +36,9 @@ impl Query {
         record.kind() == self.kind
             && (self.from..=self.to).contains(&record.at())
             && (self.query_id.is_none() || self.query_id == query_id)
-            && self.roles.as_ref().is_none_or(|roles| record.role().is_some_and(|role| roles.contains(&role)))
+            && self
+                .roles
+                .as_ref()
+                .is_none_or(|roles| roles.contains(&record.role().unwrap_or(Query::NO_ROLE)))
     }
 }

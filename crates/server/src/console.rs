@@ -16,6 +16,8 @@ mod layout;
 mod login;
 mod logins;
 mod nodes;
+mod outage_problems;
+mod outages;
 mod overview;
 mod past;
 mod plot;
@@ -33,6 +35,7 @@ mod streams;
 mod tables;
 mod units;
 mod window;
+mod worse_plans;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -33,6 +33,7 @@ mod settings;
 mod sickness;
 pub mod system_keys;
 pub mod telemetry;
+mod worse_plans;
 
 pub use backup::Limits as BackupLimits;
 pub use catalog::Compatibility;

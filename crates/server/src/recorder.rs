@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use history::{Event, History, LastStop, Record};
+use history::{Event, History, Kind, LastStop, Query, Record};
 use rpc::Network;
 use storage::{Engines, Health};
 use tokio::time::{Instant, MissedTickBehavior};
@@ -18,6 +18,8 @@ use self::intervals::Intervals;
 
 /// Interval between two samples of the sessions.
 const TICK: Duration = Duration::from_secs(1);
+/// The records of statements that a start reads, because a restart or an upgrade may change plans.
+const RECALLED_MAX: usize = 2000;
 
 base::threshold! {
     /// How often each node adds its metrics and the statistics of its statements to its history.
@@ -60,7 +62,8 @@ impl Recorder {
     }
 
     async fn record_start(&self) {
-        let before = match self.history.last_stop().await {
+        let last_stop = self.history.last_stop().await;
+        let before = match last_stop {
             LastStop::Clean => "; the last stop was clean",
             LastStop::Unclean => "; the last stop was not clean",
             LastStop::Unknown => "",
@@ -71,10 +74,31 @@ impl Recorder {
             detail: format!("version {}{before}", env!("CARGO_PKG_VERSION")),
             client: None,
         }));
+        // No other node may have seen the stop: there was none, or all have stopped together.
+        if let Some(Record::Metrics(last)) = self.before_start(Kind::Metrics, 1).await.pop() {
+            let unrecorded_us = if matches!(last_stop, LastStop::Clean) { 0 } else { last.interval_us };
+            self.history.record(Record::Event(Event {
+                at: last.at.saturating_add_unsigned(unrecorded_us).min(self.sql.started - 1),
+                kind: "node stopped".to_owned(),
+                detail: "the records of the node end here, until its next start".to_owned(),
+                client: None,
+            }));
+        }
+    }
+
+    /// The last records of earlier runs.
+    async fn before_start(&self, kind: Kind, limit: usize) -> Vec<Record> {
+        let query = Query { kind, from: 0, to: self.sql.started - 1, query_id: None, roles: None, limit };
+        self.history.read(query).await.records
     }
 
     async fn sample(&mut self) {
         self.measure_disk().await;
+        for record in self.before_start(Kind::Statement, RECALLED_MAX).await {
+            if let Record::Statement(interval) = record {
+                self.intervals.plans.add(&interval);
+            }
+        }
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

@@ -12,7 +12,7 @@ use super::peers::Peers;
 use crate::placement::overview::Overview;
 
 /// A connection that is back within this time is not worth a warning.
-const LOST_AFTER: Duration = Duration::from_secs(2);
+pub const LOST_AFTER: Duration = Duration::from_secs(2);
 /// Interval between two looks while a node cannot be reached.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
@@ -27,10 +27,14 @@ pub async fn run(
     let logging = async {
         let network = peers.network();
         let (mut links, mut nodes) = (network.watch_links(), network.watch_nodes());
-        let (mut lost, mut has_quorum) = (BTreeSet::new(), true);
+        let (mut lost, mut has_quorum) = (BTreeSet::<NodeId>::new(), true);
         loop {
             let members = peers.members();
-            let now = lost_nodes(&peers, &members, &overview);
+            let expected = expected_nodes(&members, &overview);
+            let now = lost_nodes(&peers, &expected, &lost);
+            for node in lost.difference(&expected).filter(|node| !now.contains(*node)) {
+                sql.record_event("node removed", format!("node {} is no longer a member", node.0), None);
+            }
             for entry in network.nodes() {
                 let (node, addr) = (entry.node, entry.addr);
                 if now.contains(&node) && !lost.contains(&node) && !network.has_withdrawn(node) {
@@ -40,7 +44,7 @@ pub async fn run(
                         format!("node {} at {addr} cannot be reached", node.0),
                         None,
                     );
-                } else if lost.contains(&node) && !now.contains(&node) && network.is_live(node) {
+                } else if lost.contains(&node) && !now.contains(&node) && expected.contains(&node) {
                     tracing::info!(%node, addr, "the peer is back: the node can be reached again");
                     sql.record_event(
                         "node back",
@@ -87,22 +91,28 @@ pub async fn run(
     stop.run_until_cancelled(logging).await;
 }
 
-/// The members that have been silent for too long. A decommissioned node is expected to stop.
-fn lost_nodes(peers: &Peers, members: &BTreeSet<NodeId>, overview: &Overview) -> BTreeSet<NodeId> {
-    if peers.network().condition().is_withdrawn {
-        // This node is the cause, and has logged that.
-        return BTreeSet::new();
-    }
+/// The members that should answer. A decommissioned node is expected to stop.
+fn expected_nodes(members: &BTreeSet<NodeId>, overview: &Overview) -> BTreeSet<NodeId> {
     let summary = overview.summary();
     let has_left = |node: NodeId| {
         summary.left.contains(&node)
             || summary.node(node).is_some_and(|known| known.leaving && known.replicas == 0)
     };
+    members.iter().copied().filter(|node| !has_left(*node)).collect()
+}
+
+/// The nodes that have been silent for too long. One that was `lost` stays so until it answers.
+fn lost_nodes(peers: &Peers, expected: &BTreeSet<NodeId>, lost: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+    if peers.network().condition().is_withdrawn {
+        // This node is the cause of any new silence, and has logged that.
+        return lost.clone();
+    }
     // A node that has just joined has no link yet, which counts as silent for ever.
     let too_long = LOST_AFTER..Duration::MAX;
-    let is_silent =
-        |node: NodeId| peers.network().silent_for(node).is_some_and(|time| too_long.contains(&time));
-    members.iter().copied().filter(|node| is_silent(*node) && !has_left(*node)).collect()
+    let is_lost = |node: &NodeId| {
+        peers.network().silent_for(*node).is_some_and(|time| too_long.contains(&time) || lost.contains(node))
+    };
+    expected.iter().copied().filter(is_lost).collect()
 }
 
 /// The ranges with a replica here that have no quorum without the lost nodes.

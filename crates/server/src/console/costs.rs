@@ -6,12 +6,8 @@ use base::NodeId;
 use history::StatementInterval;
 
 use super::past::micros;
+use crate::worse_plans::{CALLS_MIN, is_much_slower};
 
-/// A plan is worse than an earlier one if a call takes so many times as long, and so many milliseconds more.
-const WORSE_TIMES: f64 = 2.0;
-const WORSE_MILLIS: f64 = 1.0;
-/// Fewer calls say nothing about a plan.
-const CALLS_MIN: u64 = 3;
 /// Each plan is compared with each other one, and a statement can have a plan for each of thousands of schemas.
 pub const PLANS_MAX: usize = 100;
 
@@ -68,7 +64,7 @@ impl<'a> Cost<'a> {
         self.first.database == earlier.first.database
             && earlier.first.at < self.first.at
             && self.calls().min(earlier.calls()) >= CALLS_MIN
-            && new >= (old * WORSE_TIMES).max(old + WORSE_MILLIS)
+            && is_much_slower(new, old)
             && beside.map(|it| it.calls).sum::<u64>() < self.calls()
     }
 }

@@ -8,6 +8,7 @@ use proto::RangeMode;
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, optional, table, text};
 use super::layout::{note, tile, warning};
+use super::outage_problems::Present;
 use super::overview::Overview;
 use super::{Visit, problems, ranges, regions, units};
 use crate::cluster::inspection::{Inspection, NodeFacts};
@@ -123,14 +124,17 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         Number("Uptime"),
         Number("Version"),
     ];
+    let mut present = Present { visit, down: &down, ranges: all }.problems(&overview.outages);
+    present.extend(problems::of_pins(visit));
     html!(
-        r#"{}{}{}{}{}{}<div class="tiles">{}</div>{}{}{}"#,
-        problems::banner(&problems::of_present(visit, &down, all), &overview.problems),
+        r#"{}{}{}{}{}{}{}<div class="tiles">{}</div>{}{}{}"#,
+        problems::banner(present.iter().chain(&overview.problems).collect(), &visit.query),
         ranges::warnings(&listed),
         conflicts,
         visit.missing(&others.missing, "Its load, sessions and memory are not known."),
         visit.window().controls(&visit.query, ""),
         overview.plots,
+        if visit.window().is_live { Html::default() } else { html!("<h2>The cluster now</h2>") },
         tiles.into_iter().collect::<Html>(),
         table(columns, rows, "There are no nodes."),
         regions,

@@ -6,11 +6,12 @@ use base::NodeId;
 use history::{Kind, Metrics};
 
 use super::html::Html;
+use super::outages::{self, Outage};
 use super::past::Past;
 use super::plot::{Measure, Plot, key};
 use super::problems::{self, Problem};
 use super::window::Window;
-use super::{Visit, units};
+use super::{Visit, units, worse_plans};
 
 /// The plots, and their values.
 const PLOTS: [(Measure, fn(&Metrics) -> f64); 6] = [
@@ -30,6 +31,9 @@ const PLOTS: [(Measure, fn(&Metrics) -> f64); 6] = [
 
 /// What the first page makes of the history.
 pub struct Overview {
+    /// As each node saw them, also outside of the window.
+    pub outages: Vec<Outage>,
+    /// The other problems of the window.
     pub problems: Vec<Problem>,
     pub plots: Html,
 }
@@ -39,9 +43,13 @@ impl Overview {
     pub async fn new(visit: &Visit<'_>) -> Overview {
         let window = visit.window();
         let kinds = [Kind::Metrics, Kind::Statement, Kind::Execution, Kind::Event];
-        let past = Past::read(visit, window, &kinds, None).await;
+        let mut past = Past::read(visit, window, &kinds, None).await;
+        past.read_node_events(visit, window).await;
+        let mut problems = problems::of_past(&past, window);
+        problems.extend(worse_plans::problems(visit, &past));
         Overview {
-            problems: problems::of_past(&past, window),
+            outages: outages::observed(&past.node_events),
+            problems,
             plots: html!("{}{}", past.warnings(), plots(&past, window)),
         }
     }

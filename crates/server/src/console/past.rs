@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::NodeId;
+use base::version::Version;
 use futures::future::join_all;
 use history::{Event, Execution, Kind, Metrics, Query, Record, SessionSample, StatementInterval};
 use tokio::sync::Semaphore;
@@ -20,8 +21,13 @@ const SOURCES: [(Kind, &str, &str, usize); 5] = [
     (Kind::Statement, "statistics of statements", "holdfast_statement_history", 10_000),
     (Kind::Session, "samples of sessions", "holdfast_session_history", 5_000),
     (Kind::Execution, "slow and failed executions", "holdfast_execution_history", 1_000),
-    (Kind::Event, "events", "holdfast_event_history", 1_000),
+    (Kind::Event, "events", EVENT_VIEW, 1_000),
 ];
+const EVENT_VIEW: &str = "holdfast_event_history";
+
+/// An incident may have begun this long before a window, and so many events of nodes are read to find it.
+const LOOK_BACK: i64 = 7 * 86_400 * SECOND;
+const NODE_EVENTS_MAX: usize = 10_000;
 
 /// The number of different pages that are kept.
 const KEPT_PAGES_MAX: usize = 16;
@@ -39,6 +45,8 @@ pub struct Past {
     pub samples: Vec<(NodeId, SessionSample)>,
     pub executions: Vec<(NodeId, Execution)>,
     pub events: Vec<(NodeId, Event)>,
+    /// See [`Past::read_node_events`].
+    pub node_events: Vec<(NodeId, Event)>,
     /// The nodes that have not answered, or only in part.
     missing: Vec<NodeId>,
     /// Says what else is lacking, and why.
@@ -100,6 +108,37 @@ impl Past {
         past.missing.dedup();
         past.gaps = gaps.into_iter().collect();
         past
+    }
+
+    /// Adds the events of nodes from before the window until now: an incident may begin and end outside of it.
+    pub async fn read_node_events(&mut self, visit: &Visit<'_>, window: Window) {
+        if !visit.observer.sees_cluster() || refused_view(visit, Kind::Event, EVENT_VIEW).is_some() {
+            return;
+        }
+        let can_filter = visit.parts().ranges.peers.network().version().is_active(Version::RELEASE_0_6);
+        let query = Query {
+            kind: Kind::Event,
+            from: window.from.min(visit.now) - LOOK_BACK,
+            to: i64::MAX,
+            query_id: None,
+            roles: can_filter.then(|| vec![Query::NO_ROLE]),
+            limit: NODE_EVENTS_MAX,
+        };
+        let answer = visit.parts().sql.history(query).await;
+        if let Some((_, first)) = answer.found.first().filter(|_| answer.found.len() >= NODE_EVENTS_MAX) {
+            let time = units::time(first.at());
+            let gap = note(format!(
+                "Incidents that began before {time} UTC may be missing: there are too many events."
+            ));
+            self.gaps = html!("{}{}", self.gaps, gap);
+        }
+        self.missing.extend(answer.missing);
+        self.missing.sort();
+        self.missing.dedup();
+        self.node_events.extend(answer.found.into_iter().filter_map(|(node, record)| match record {
+            Record::Event(event) if event.client.is_none() => Some((node, event)),
+            _ => None,
+        }));
     }
 
     /// Says all that is lacking.

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::NodeId;
-use proto::{RangeMode, RangeStatus};
 
-use super::costs::{self, Cost};
-use super::html::{Html, Tone, code, text};
+use super::html::{Html, Tone};
 use super::layout::Page;
 use super::overview::{cpu_percent, disk_percent};
 use super::past::{Past, micros};
+use super::request::Fields;
 use super::window::{SECOND, Window};
 use super::{Visit, runbooks, statement, units};
 
@@ -22,76 +21,98 @@ const TRANSACTION_US: u64 = 60_000_000;
 /// Errors are a problem if an interval has so many, and they are one of so many statements.
 const ERRORS_MIN: (u64, u64) = (3, 20);
 /// The number of earlier times of one problem that get a link, and of statements with a worse plan or a misfit.
-const NAMED_MAX: usize = 4;
-const STATEMENT_BYTES_MAX: usize = 100;
+pub const NAMED_MAX: usize = 4;
 
 /// Something that is or was wrong.
 pub struct Problem {
-    tone: Tone,
+    /// Its colour, unless it is over.
+    pub tone: Tone,
+    pub state: State,
     /// Two or three words.
-    title: &'static str,
-    detail: Html,
+    pub title: &'static str,
+    pub detail: Html,
     /// The URL of its evidence.
-    evidence: String,
-    runbook: &'static str,
+    pub evidence: String,
+    pub runbook: &'static str,
 }
 
-/// The banner.
-pub fn banner(present: &[Problem], past: &[Problem]) -> Html {
-    if present.is_empty() && past.is_empty() {
-        return html!(r#"<ul class="problems"><li class="good">No problem was found.</li></ul>"#);
+/// Whether a problem lasts. The banner has them in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum State {
+    /// It lasts at present.
+    Now,
+    /// It lasted at the end of a window in the past.
+    Then,
+    /// It had ended by the end of the window.
+    Over,
+}
+
+impl State {
+    /// The state of what lasts at the end of a window.
+    pub fn at_end_of(window: Window) -> State {
+        if window.is_live { State::Now } else { State::Then }
     }
+
+    fn word(self) -> &'static str {
+        match self {
+            State::Now => "now",
+            State::Then => "at that time",
+            State::Over => "over",
+        }
+    }
+}
+
+/// The banner. Its links keep the time of the query.
+pub fn banner(mut problems: Vec<&Problem>, query: &Fields) -> Html {
+    problems.sort_by_key(|problem| problem.state);
+    let summary = match problems.first().map(|problem| problem.state) {
+        None => html!(r#"<li class="good">No problem was found.</li>"#),
+        Some(State::Over) => html!(r#"<li class="good">All of these problems are over.</li>"#),
+        Some(State::Now | State::Then) => Html::default(),
+    };
     let line = |problem: &Problem| {
         html!(
-            r#"<li class="{}"><a class="evidence" href="{}">{}</a><span>{}</span><a href="{}">Runbook</a></li>"#,
-            problem.tone.class(),
+            r#"<li class="{}"><b class="state">{}</b><a class="evidence" href="{}">{}</a><span>{}</span><a href="{}">Runbook</a></li>"#,
+            if problem.state == State::Over { "over" } else { problem.tone.class() },
+            problem.state.word(),
             problem.evidence,
             problem.title,
             problem.detail,
-            runbooks::link(problem.runbook)
+            runbooks::link(problem.runbook, query)
         )
     };
-    html!(r#"<ul class="problems">{}</ul>"#, present.iter().chain(past).map(line).collect::<Html>())
+    html!(r#"<ul class="problems">{}{}</ul>"#, summary, problems.into_iter().map(line).collect::<Html>())
 }
 
-/// What is wrong now, as far as this node knows without the history.
-pub fn of_present(visit: &Visit<'_>, down: &[NodeId], ranges: &[RangeStatus]) -> Vec<Problem> {
-    let network = visit.parts().ranges.peers.network();
-    let events = format!("{}#events", Page::History.path());
-    let bad = |title: &'static str, detail: String, evidence: &str, runbook: &'static str| Problem {
-        tone: Tone::Bad,
-        title,
-        detail: text(detail),
-        evidence: evidence.to_owned(),
-        runbook,
-    };
-    let mut all = Vec::new();
-    let lost = ranges.iter().filter(|range| range.mode == RangeMode::Floor).count() as u64;
-    if lost > 0 {
-        let detail = format!("Ranges that cannot serve now: {}.", units::count(lost));
-        all.push(bad("No quorum", detail, "/ranges?mode=floor", "lost-quorum"));
+/// Links to the last of the earlier times of a problem, which are given by time with their URLs and their names.
+pub fn earlier(times: Vec<(String, String)>) -> Html {
+    if times.is_empty() {
+        return Html::default();
     }
-    for node in network.nodes().into_iter().map(|entry| entry.node) {
-        let condition = network.condition_of(node).unwrap_or_default();
-        if let Some(why) = condition.description() {
-            let runbook =
-                if condition.trouble == Some(rpc::Trouble::Full) { "full-disk" } else { "sick-node" };
-            all.push(bad("Sick node", format!("Node {} is sick: {why}.", node.0), &events, runbook));
-        } else if down.contains(&node) {
-            all.push(bad("Node down", format!("Node {} is silent now.", node.0), &events, "node-down"));
-        }
-    }
+    let more = if times.len() > NAMED_MAX { " …" } else { "" };
+    let link = |(url, name): (String, String)| html!(r#" <a href="{}">{}</a>"#, url, name);
+    html!(" Earlier:{}{}", times.into_iter().rev().take(NAMED_MAX).map(link).collect::<Html>(), more)
+}
+
+/// `node 1`, or `nodes 1, 2`
+pub fn nodes_named(nodes: &BTreeSet<NodeId>) -> String {
+    let ids: Vec<String> = nodes.iter().map(|node| node.0.to_string()).collect();
+    format!("{} {}", if ids.len() == 1 { "node" } else { "nodes" }, ids.join(", "))
+}
+
+/// The pins that this node ignores now.
+pub fn of_pins(visit: &Visit<'_>) -> Vec<Problem> {
     let misfits = visit.parts().sql.plan_pins_known().into_iter().filter_map(|pin| {
         Some(Problem {
             tone: Tone::Warn,
+            state: State::Now,
             title: "Pin does not fit",
             detail: html!("The pin of statement {} is ignored: {}", pin.query_id.cast_signed(), pin.misfit?),
             evidence: statement::link(visit.window(), pin.query_id),
             runbook: "slow-statements",
         })
     });
-    all.extend(misfits.take(NAMED_MAX));
-    all
+    misfits.take(NAMED_MAX).collect()
 }
 
 /// A kind of problem that single records show.
@@ -119,20 +140,12 @@ struct Episode {
 pub fn of_past(past: &Past, window: Window) -> Vec<Problem> {
     let margin = past.interval();
     let newest: BTreeMap<NodeId, i64> = past.metrics.iter().map(|(node, it)| (*node, it.at)).collect();
-    let mut all: Vec<Problem> =
-        symptoms(past).into_iter().filter_map(|symptom| symptom.problem(window, margin, &newest)).collect();
-    all.extend(worse_plans(past, window));
-    all
+    symptoms(past).into_iter().filter_map(|symptom| symptom.problem(window, margin, &newest)).collect()
 }
 
-fn symptoms(past: &Past) -> [Symptom; 11] {
+fn symptoms(past: &Past) -> [Symptom; 8] {
     use Tone::{Bad, Warn};
     let mut full = Symptom::new(Bad, "Full disk", "nodes", "full-disk", |_| "Writes were refused".into());
-    let mut quorum =
-        Symptom::new(Bad, "Quorum lost", "events", "lost-quorum", |_| "Ranges stopped serving".into());
-    let mut lost = Symptom::new(Bad, "Node lost", "events", "node-down", |_| "A node fell silent".into());
-    let mut sick =
-        Symptom::new(Bad, "Node fell sick", "events", "sick-node", |_| "A disk took no writes".into());
     let mut low = Symptom::new(Warn, "Disk nearly full", "nodes", "full-disk", |worst| {
         format!("Up to {} in use", units::percent(worst))
     });
@@ -192,16 +205,10 @@ fn symptoms(past: &Past) -> [Symptom; 11] {
             waits.note(*node, it.at, it.duration_us, 0.0);
         }
     }
-    for (node, it) in &past.events {
-        match it.kind.as_str() {
-            "quorum lost" => quorum.note(*node, it.at, 0, 0.0),
-            "pin ignored" => pin.note(*node, it.at, 0, 0.0),
-            "node lost" => lost.note(*node, it.at, 0, 0.0),
-            "node sick" => sick.note(*node, it.at, 0, 0.0),
-            _ => {}
-        }
+    for (node, it) in past.events.iter().filter(|(_, it)| it.kind == "pin ignored") {
+        pin.note(*node, it.at, 0, 0.0);
     }
-    [full, quorum, lost, sick, low, cpu, slow, errors, long, waits, pin]
+    [full, low, cpu, slow, errors, long, waits, pin]
 }
 
 impl Symptom {
@@ -231,32 +238,20 @@ impl Symptom {
         };
         let time = |moment: i64| units::time_within(moment, window.span());
         let lasts_at = |node: &NodeId| newest.get(node).is_some_and(|at| *at < last.to + SECOND / 2);
+        let lasts =
+            last.from < last.to && last.to >= window.to - 2 * margin && last.nodes.iter().any(lasts_at);
+        let state = if lasts { State::at_end_of(window) } else { State::Over };
         let when = if last.from == last.to {
             format!("at {}", time(last.to))
-        } else if window.is_live && last.to >= window.to - 2 * margin && last.nodes.iter().any(lasts_at) {
+        } else if state == State::Now {
             format!("from {} until now", time(last.from))
         } else {
             format!("from {} to {}", time(last.from), time(last.to))
         };
-        let nodes: Vec<String> = last.nodes.iter().map(|node| node.0.to_string()).collect();
-        let place = format!(
-            "{} {} {}",
-            if section == "events" { ", as seen by" } else { " at" },
-            if nodes.len() == 1 { "node" } else { "nodes" },
-            nodes.join(", ")
-        );
-        let link =
-            |episode: &Episode| html!(r#" <a href="{}">{}</a>"#, evidence(episode), time(episode.from));
-        let earlier = match episodes.is_empty() {
-            true => Html::default(),
-            false => html!(
-                " Earlier:{}{}",
-                episodes.iter().rev().take(NAMED_MAX).map(link).collect::<Html>(),
-                if episodes.len() > NAMED_MAX { " …" } else { "" }
-            ),
-        };
-        let detail = html!("{}{}, {}.{}", says(last.worst), place, when, earlier);
-        Some(Problem { tone, title, detail, evidence: evidence(&last), runbook })
+        let links = episodes.iter().map(|episode| (evidence(episode), time(episode.from))).collect();
+        let detail =
+            html!("{} at {}, {}.{}", says(last.worst), nodes_named(&last.nodes), when, earlier(links));
+        Some(Problem { tone, state, title, detail, evidence: evidence(&last), runbook })
     }
 }
 
@@ -273,32 +268,6 @@ fn merged(mut seen: Vec<Episode>, pause: i64) -> Vec<Episode> {
         joins
     });
     seen
-}
-
-/// The statements that have got a much slower plan, those with the highest total time first.
-fn worse_plans(past: &Past, window: Window) -> Vec<Problem> {
-    let problem = |cost: &Cost<'_>| {
-        let plans = costs::plans(cost.intervals.iter().copied());
-        let (old, new) = plans
-            .iter()
-            .rev()
-            .find_map(|new| Some((plans.iter().find(|old| new.is_worse_than(old))?, new)))?;
-        Some(Problem {
-            tone: Tone::Warn,
-            title: "Worse plan",
-            detail: html!(
-                "A call took {} in place of {}, from {}: {}",
-                units::millis(new.work_millis()),
-                units::millis(old.work_millis()),
-                units::time_within(new.first.at, window.span()),
-                code(&new.last.text, STATEMENT_BYTES_MAX)
-            ),
-            evidence: statement::link(window, new.last.query_id),
-            runbook: "slow-statements",
-        })
-    };
-    let statements = Cost::by(past.statements.iter().map(|(_, it)| it), |it| (it.database, it.query_id));
-    statements.iter().filter_map(problem).take(NAMED_MAX).collect()
 }
 
 #[cfg(test)]
@@ -326,7 +295,8 @@ mod tests {
             }
             past.metrics.push((NodeId(2), record));
         }
-        banner(&[], &of_past(&past, Window { from: 0, to: 60 * SECOND, is_live: true })).markup()
+        let problems = of_past(&past, Window { from: 0, to: 60 * SECOND, is_live: true });
+        banner(problems.iter().collect(), &Fields::default()).markup()
     }
 
     #[test]
@@ -346,6 +316,8 @@ mod tests {
     fn a_problem_lasts_until_an_interval_is_without_it() {
         assert!(banner_of(&[60], |it| it.is_disk_full = true).contains("from 00:00:59 until now"));
         assert!(banner_of(&[59], |it| it.is_disk_full = true).contains("from 00:00:58 to 00:00:59"));
+        assert!(banner_of(&[60], |it| it.is_disk_full = true).contains(r#"<li class="bad">"#));
+        assert!(banner_of(&[59], |it| it.is_disk_full = true).contains(r#"<li class="over">"#));
     }
 
     #[test]

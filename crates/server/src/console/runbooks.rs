@@ -45,9 +45,9 @@ const RUNBOOKS: &[(&str, &str)] = runbooks![
 ];
 const INDEX: &str = "README";
 
-/// The URL of a runbook.
-pub fn link(name: &str) -> String {
-    format!("{}?name={name}", Page::Runbooks.path())
+/// The URL of a runbook, with the time of a query.
+pub fn link(name: &str, query: &Fields) -> String {
+    Page::Runbooks.link(&query.time().with("name", name))
 }
 
 /// The text of a runbook.
@@ -99,7 +99,7 @@ fn link_tags(target: &str) -> (Html, Html) {
     let (file, fragment) = target.split_at(target.find('#').unwrap_or(target.len()));
     let href = match file.strip_suffix(".md") {
         _ if file.is_empty() || file.starts_with("https://") => target.to_owned(),
-        Some(name) if !name.contains('/') => format!("{}{fragment}", link(name)),
+        Some(name) if !name.contains('/') => format!("{}{fragment}", link(name, &Fields::default())),
         _ => {
             let mut path = vec!["docs", "operate", "runbooks"];
             for part in file.split('/') {

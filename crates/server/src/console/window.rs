@@ -53,6 +53,14 @@ impl Window {
         Window { from: self.from.min(self.to - 3600 * SECOND), ..self }
     }
 
+    /// A moment as short as it can be beside this window: with its date, unless it is near the end.
+    pub fn label(self, moment: i64) -> String {
+        match self.to.abs_diff(moment) < 43_200 * SECOND.unsigned_abs() {
+            true => units::time_within(moment, 0),
+            false => units::time(moment),
+        }
+    }
+
     /// The URL of a page for this window. More fields can follow it.
     pub fn link(self, path: &str) -> String {
         let span = self.span() / SECOND;

@@ -7,12 +7,16 @@ use history::{Metrics, Record};
 use storage::EngineStats;
 use tokio::time::Instant;
 
+use crate::worse_plans::PlanWatch;
+
 /// The interval that is open.
 pub struct Intervals {
     /// The node has refused writes for lack of space in it.
     pub was_full: bool,
     /// The last measurement of the disk.
     pub disk: EngineStats,
+    /// What the plans have cost in the earlier intervals.
+    pub plans: PlanWatch,
     start: Totals,
 }
 
@@ -28,7 +32,12 @@ struct Totals {
 impl Intervals {
     /// Begins the first interval.
     pub fn new(sql: &exec::Node) -> Intervals {
-        Intervals { was_full: false, disk: EngineStats::default(), start: Totals::of(sql) }
+        Intervals {
+            was_full: false,
+            disk: EngineStats::default(),
+            plans: PlanWatch::default(),
+            start: Totals::of(sql),
+        }
     }
 
     /// When the open interval has begun.
@@ -46,7 +55,11 @@ impl Intervals {
         let longest_us = sql.counters.seconds.take_longest_micros();
         let sessions = sql.session_counts();
         let memory = base::heap::resident().unwrap_or_default();
-        sql.close_statement_interval(length);
+        let statements = sql.close_statement_interval(length);
+        statements.iter().for_each(|interval| self.plans.add(interval));
+        for worse in statements.iter().filter_map(|interval| self.plans.judge(interval)) {
+            sql.record(Record::Event(worse.to_event()));
+        }
         sql.record(Record::Metrics(Metrics {
             at: sql.now(),
             interval_us: micros(length),
