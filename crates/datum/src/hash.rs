@@ -23,9 +23,9 @@ pub fn hash_key(key: &[Datum]) -> u64 {
     hasher.finish()
 }
 
-#[inline]
-pub(crate) fn hash_text(text: &str, state: &mut impl Hasher) {
-    state.write(text.as_bytes());
+#[inline(always)]
+pub(crate) fn hash_text(text: &[u8], state: &mut impl Hasher) {
+    state.write(text);
     state.write_u8(0xff);
 }
 
@@ -43,8 +43,7 @@ impl KeyHasher {
     /// What [`Datum::hash_into`] writes for a text.
     #[inline(always)]
     pub fn write_text(&mut self, text: &[u8]) {
-        self.write(text);
-        self.write_u8(0xff);
+        hash_text(text, self);
     }
 }
 

@@ -43,13 +43,13 @@ impl CharSet {
             ranges.iter().any(|(first, last)| (*first..=*last).contains(&c.into()))
         };
         let in_other_case = |other: char| {
-            (lower(other) == c || unicode::upper_char(other) == c || other == c)
+            (unicode::first_lower_char(other) == c || unicode::upper_char(other) == c || other == c)
                 && within(&self.caseless_ranges, other)
         };
         let is_member = within(&self.ranges, c)
             || self.classes.iter().any(|(class, is_wanted)| class.contains(c) == *is_wanted)
             || !self.caseless_ranges.is_empty()
-                && [c, lower(c), unicode::upper_char(c)].into_iter().any(in_other_case);
+                && [c, unicode::first_lower_char(c), unicode::upper_char(c)].into_iter().any(in_other_case);
         is_member != self.is_negated
     }
 
@@ -61,7 +61,9 @@ impl CharSet {
     pub fn add_char(&mut self, code: u32, ignores_case: bool) {
         self.ranges.push((code, code));
         if let Some(c) = char::from_u32(code).filter(|_| ignores_case) {
-            let others = [lower(c), unicode::upper_char(c)].into_iter().filter(|other| *other != c);
+            let others = [unicode::first_lower_char(c), unicode::upper_char(c)]
+                .into_iter()
+                .filter(|other| *other != c);
             self.ranges.extend(others.map(|other| (other.into(), other.into())));
         }
     }
@@ -132,12 +134,8 @@ impl Class {
             Class::Punct => Class::Graph.contains(c) && !Class::Alnum.contains(c),
             // Spaces that forbid a line break do not count.
             Class::Space => c.is_whitespace() && !matches!(c, '\u{85}' | '\u{a0}' | '\u{2007}' | '\u{202f}'),
-            Class::Upper => unicode::is_uppercase(c) || lower(c) != c,
+            Class::Upper => unicode::is_uppercase(c) || unicode::first_lower_char(c) != c,
             Class::Word => c == '_' || Class::Alnum.contains(c),
         }
     }
-}
-
-pub(crate) fn lower(c: char) -> char {
-    unicode::lowercase_chars(c).next().unwrap_or(c)
 }

@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::char_set::lower;
 use crate::nfa::{Direction, Fragment};
 use crate::plan::{Kind, Part};
 use crate::positions::Positions;
@@ -86,7 +85,9 @@ impl Dissection<'_, '_> {
             return Ok(rest.as_str().is_empty());
         }
         let ignores_case = self.scanner.nfa.ignores_case;
-        let is_same = |a: char, b: char| a == b || ignores_case && lower(a) == lower(b);
+        let is_same = |a: char, b: char| {
+            a == b || ignores_case && unicode::first_lower_char(a) == unicode::first_lower_char(b)
+        };
         let (mut count, len) = (0, rest.as_str().len());
         let mut is_repeated = ignores_case || len.is_multiple_of(group.len());
         while is_repeated && !rest.as_str().is_empty() {

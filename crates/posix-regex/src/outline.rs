@@ -4,7 +4,7 @@
 //!   ^(Red|blue)-\d+ car   ──►   "% red-%% car%"  or  "% blue-%% car%"
 //! ```
 
-use crate::char_set::{CharSet, lower};
+use crate::char_set::CharSet;
 use crate::syntax::{Constraint, Node, Tree};
 
 /// A part of a pattern that would cause more outlines counts as any text.
@@ -58,7 +58,7 @@ fn of_set(set: &CharSet) -> Option<Vec<String>> {
     }
     let escaped = |c: char| if matches!(c, '%' | '_' | '\\') { format!("\\{c}") } else { c.to_string() };
     let codes = set.ranges.iter().flat_map(|(first, last)| *first..=*last);
-    Some(codes.filter_map(char::from_u32).map(lower).map(escaped).collect())
+    Some(codes.filter_map(char::from_u32).map(unicode::first_lower_char).map(escaped).collect())
 }
 
 #[cfg(test)]

@@ -72,6 +72,18 @@ pub fn upper_char(c: char) -> char {
     only(uppercase_chars(c)).unwrap_or(c)
 }
 
+/// The first character of a character's lower case. That of `İ` is `i`, where [`lower_char`] keeps `İ`.
+#[inline]
+pub fn first_lower_char(c: char) -> char {
+    lowercase_chars(c).next().unwrap_or(c)
+}
+
+/// The first character of a character's upper case. That of `ß` is `S`, where [`upper_char`] keeps `ß`.
+#[inline]
+pub fn first_upper_char(c: char) -> char {
+    uppercase_chars(c).next().unwrap_or(c)
+}
+
 /// The text in lower case. A `Σ` at the end of a word becomes `ς`.
 pub fn to_lowercase(text: &str) -> String {
     if text.is_ascii() {

@@ -329,10 +329,10 @@ impl Hash for Jsonb {
         state.write_u8(self.order_class(false));
         match self {
             Jsonb::Number(n) => n.hash(state),
-            Jsonb::String(s) => hash_text(s, state),
+            Jsonb::String(s) => hash_text(s.as_bytes(), state),
             Jsonb::Array(items) => items.iter().for_each(|item| item.hash(state)),
             Jsonb::Object(fields) => fields.iter().for_each(|(key, value)| {
-                hash_text(key, state);
+                hash_text(key.as_bytes(), state);
                 value.hash(state);
             }),
             _ => {}

@@ -200,5 +200,5 @@ pub fn lower(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
     }
-    text.chars().map(|c| unicode::lowercase_chars(c).next().unwrap_or(c)).collect()
+    text.chars().map(unicode::first_lower_char).collect()
 }

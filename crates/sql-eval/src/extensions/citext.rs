@@ -82,6 +82,6 @@ fn translated(s: String, from: &str, to: &str, ctx: &EvalContext<'_>) -> Result<
     let Datum::Text(once) = call(text::translate, [s, lower(from), to.to_owned()], ctx)? else {
         return Err(arity("translate"));
     };
-    let upper = from.chars().map(|c| unicode::uppercase_chars(c).next().unwrap_or(c)).collect();
+    let upper = from.chars().map(unicode::first_upper_char).collect();
     call(text::translate, [once.to_string(), upper, to.to_owned()], ctx)
 }

@@ -67,7 +67,7 @@ pub(crate) fn like_terms(pattern: &str) -> Terms {
         match if c == '\\' { chars.next() } else { Some(c).filter(|c| !matches!(c, '%' | '_')) } {
             // ILIKE maps these to lower case by their context, or to two characters.
             Some(c) if is_combining_mark(c) || "İΣσς".contains(c) => padded.push('\0'),
-            Some(c) if is_alphanumeric(c) => padded.extend(unicode::lowercase_chars(c).take(1)),
+            Some(c) if is_alphanumeric(c) => padded.push(unicode::first_lower_char(c)),
             Some(_) => padded.extend([' '; 2]),
             None => padded.push('\0'),
         }
