@@ -1,6 +1,7 @@
 //! Names as text: lists of identifiers, and names of relations as in `regclass`.
 
 use base::unicode;
+pub use sql_eval::deparse::quote_name as quote;
 
 use crate::{CatalogView, DescriptorId, Relation, SessionCatalog, system};
 
@@ -125,13 +126,6 @@ pub fn regclass_name(catalog: &SessionCatalog, id: DescriptorId) -> String {
         Some(schema) => format!("{}.{quoted}", quote(&schema.name)),
         None => quoted,
     }
-}
-
-/// An identifier, quoted if necessary.
-pub fn quote(name: &str) -> String {
-    let plain = name.chars().next().is_some_and(|c| c.is_ascii_lowercase() || c == '_')
-        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '$');
-    if plain { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 
 #[cfg(test)]

@@ -181,9 +181,12 @@ impl Ddl<'_> {
 
     /// The queries of views that name a schema, with its new name. Call it before the name changes.
     pub(super) fn rename_schema_in_views(&self, old: &str, new: &str) -> Result<RenamedViews> {
-        let prefix = format!("{}.", quote(old));
-        let names =
-            |view: &Arc<TableDescriptor>| view.query().is_some_and(|(query, _)| query.contains(&prefix));
+        // The author may have written the name in any case, and with quotes that it does not need.
+        let bare = |text: &str| text.replace('"', "").to_ascii_lowercase();
+        let prefix = format!("{}.", bare(old));
+        let names = |view: &Arc<TableDescriptor>| {
+            view.query().is_some_and(|(query, _)| bare(query).contains(&prefix))
+        };
         let change = Renaming::Schema { old, name: new };
         let search = self.search_for(change);
         let views =

@@ -11,7 +11,6 @@ use sql::deparse::quote_identifier;
 
 use super::definitions::argument_list;
 use super::{CatalogCall, CatalogFunction, function, missing, missing_relation, oid, optional};
-use crate::definitions::relation_name;
 use crate::procs::{PROCS, proc_by_oid};
 use crate::types::PSEUDO_TYPES;
 
@@ -41,7 +40,7 @@ pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("to_regprocedure", regprocedurein),
     function("to_regrole", |call| null_if_unknown(regrolein(call))),
     function("to_regtype", regtypein),
-    function("regclassout", |call| Ok(Datum::text(regclass_name(call.catalog, call.id())))),
+    function("regclassout", |call| output(call, Type::RegClass)),
     function("regnamespaceout", |call| output(call, Type::RegNamespace)),
     function("regcollationout", |call| output(call, Type::RegCollation)),
     function("regconfigout", |call| output(call, Type::RegConfig)),
@@ -453,16 +452,7 @@ pub(super) fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) 
         return if matches!(ty, Type::RegOper | Type::RegOperator) { "0" } else { "-" }.to_owned();
     }
     let found = match ty {
-        Type::RegClass => {
-            let relation = if let Some(table) = snapshot.table_by_id(id) {
-                Some((table.schema, table.name.as_str()))
-            } else if let Some(sequence) = snapshot.sequence_by_id(id) {
-                Some((sequence.schema, sequence.name.as_str()))
-            } else {
-                snapshot.index_by_oid(id).map(|(table, index)| (table.schema, index.name.as_str()))
-            };
-            relation.map(|(schema, name)| relation_name(catalog, schema, name))
-        }
+        Type::RegClass => Some(regclass_name(catalog, id)),
         Type::RegType => type_name(catalog, id.0),
         Type::RegNamespace => snapshot.schema_by_id(id).map(|schema| quote_identifier(&schema.name)),
         Type::RegRole => snapshot.role_by_id(id).map(|role| quote_identifier(&role.name)),
