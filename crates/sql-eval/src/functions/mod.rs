@@ -49,7 +49,9 @@ use datum::semantics::Semantics;
 use datum::text::objects;
 use datum::types::{ColumnType, Type};
 use datum::value::Datum;
-use datum::value_limit::{BuildMemory, check_bytes, check_quoting, too_large, value_bytes_max};
+use datum::value_limit::{
+    BuildMemory, check_bytes, check_quoting, collect_values, too_large, value_bytes_max,
+};
 
 use crate::expr::{EvalContext, Session};
 
@@ -202,6 +204,14 @@ pub(crate) fn cast_value(
     }
     if from == to.ty && to.typmod < 0 {
         return Ok(value);
+    }
+    if let (Datum::Array(array), Type::Array(source), Type::Array(target)) = (&value, from, to.ty)
+        && (source.is_textual() && objects::has_names(*target)
+            || target.is_textual() && (objects::has_names(*source) || *source == Type::Record))
+    {
+        let element = ColumnType::with_typmod(*target, to.typmod);
+        let items = array.items.iter().map(|item| cast_value(item.clone(), *source, element, explicit, ctx));
+        return Datum::from(array.with_items(*target, collect_values(items)?)).bounded();
     }
     if from.is_textual()
         && matches!(to.ty, Type::RegConfig | Type::RegDictionary)
