@@ -168,8 +168,8 @@ pub trait Session: Send + Sync {
     fn random_uuid(&self) -> [u8; 16];
     /// A setting such as `TimeZone`, `DateStyle`, `search_path`; `None` if unknown.
     fn setting(&self, name: &str) -> Option<String>;
-    /// Sets a setting (set_config).
-    fn set_setting(&self, name: &str, value: &str, local: bool) -> Result<String>;
+    /// Sets a setting (set_config), or resets it for `None`. Returns its new value.
+    fn set_setting(&self, name: &str, value: Option<&str>, local: bool) -> Result<String>;
     /// A function of session or catalog state by name (current_user, current_schema, nextval, currval, pg_get_indexdef,
     /// format_type, to_regclass, pg_table_is_visible, obj_description …): strict or not as its registry entry says.
     fn call(&self, name: &str, args: &[Datum]) -> Result<Datum>;
@@ -244,7 +244,7 @@ impl Session for NoSession {
         None
     }
 
-    fn set_setting(&self, name: &str, _: &str, _: bool) -> Result<String> {
+    fn set_setting(&self, name: &str, _: Option<&str>, _: bool) -> Result<String> {
         Err(datum::Error::internal(format!("cannot set {name} without a session")))
     }
 
@@ -314,7 +314,8 @@ impl Session for TestSession {
         self.values.lock().ok()?.get(&name.to_ascii_lowercase()).cloned()
     }
 
-    fn set_setting(&self, name: &str, value: &str, _: bool) -> Result<String> {
+    fn set_setting(&self, name: &str, value: Option<&str>, _: bool) -> Result<String> {
+        let value = value.unwrap_or_default();
         if let Ok(mut values) = self.values.lock() {
             values.insert(name.to_ascii_lowercase(), value.to_string());
         }

@@ -16,13 +16,13 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("current_query", |call| Ok(Datum::text(call.session.shared.activity().query))),
     function("current_schema", current_schema),
     function("current_schemas", current_schemas),
-    function("current_user", |call| Ok(Datum::text(&call.session.user))),
+    function("current_user", current_user),
     function("default_to_database_primary_region", nearest_region),
     function("follower_read_timestamp", |call| Ok(call.session.follower_read_timestamp())),
     function("gateway_region", |call| {
         Ok(call.session.node.env.topology().region().map_or(Datum::Null, Datum::text))
     }),
-    function("getpgusername", |call| Ok(Datum::text(&call.session.user))),
+    function("getpgusername", current_user),
     function("holdfast_last_read", |call| Ok(call.session.last_read())),
     function("holdfast_far_round_trips", |call| {
         Ok(Datum::Int8(call.session.shared.round_trips.far_count().cast_signed()))
@@ -67,6 +67,11 @@ fn key_of_row(call: &Call<'_>) -> Result<Datum> {
     let (fields, types): (Vec<Datum>, Vec<Type>) =
         catalog::layout::primary_key_ordinals(table).into_iter().filter_map(field).unzip();
     Ok(Datum::record(fields, types))
+}
+
+fn current_user(call: &Call<'_>) -> Result<Datum> {
+    let later = call.session.later_user.lock();
+    Ok(Datum::text(later.as_ref().unwrap_or(&call.session.user)))
 }
 
 fn current_schema(call: &Call<'_>) -> Result<Datum> {

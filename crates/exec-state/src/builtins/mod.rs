@@ -205,7 +205,7 @@ impl sql_eval::expr::Session for StatementSession {
         self.recorded.once_in_row(name, read).ok()?.as_str().map(str::to_owned)
     }
 
-    fn set_setting(&self, name: &str, value: &str, local: bool) -> Result<String> {
+    fn set_setting(&self, name: &str, value: Option<&str>, local: bool) -> Result<String> {
         if self.is_dry_run {
             return Err(unsupported("set_config"));
         }
@@ -213,8 +213,10 @@ impl sql_eval::expr::Session for StatementSession {
             // Other sessions see at once how far the routine has come.
             self.note_present();
         }
-        self.recorded
-            .once_in_row("set_config", || self.set(name, Some(value), local).map(|_| Datum::Null))?;
+        self.recorded.once_in_row("set_config", || self.set(name, value, local).map(|_| Datum::Null))?;
+        if ["role", "session_authorization"].iter().any(|own| name.eq_ignore_ascii_case(own)) {
+            *self.later_user.lock() = Some(self.shared.identity().current().name.clone());
+        }
         Ok(self.setting(name).unwrap_or_default())
     }
 

@@ -88,6 +88,8 @@ pub struct StatementSession {
     pub catalog: SessionCatalog,
     pub rights: Arc<Rights>,
     pub user: String,
+    /// The current user, if set_config has changed it. The statement keeps the privileges that it began with.
+    pub(crate) later_user: Mutex<Option<String>>,
     pub pid: i32,
     pub cancel: CancelHandle,
     pub deferred: Arc<SeldomUsed<Deferred>>,
@@ -156,6 +158,7 @@ impl StatementSession {
             shared: shared.clone(),
             catalog,
             user: rights.user.role.name.clone(),
+            later_user: Mutex::default(),
             rights,
             pid: shared.pid,
             cancel: shared.cancel.clone(),

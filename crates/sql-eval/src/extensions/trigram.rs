@@ -162,7 +162,7 @@ fn reaches(ctx: &EvalContext<'_>, setting: (&str, f64), similarity: f32) -> Resu
 
 fn set_threshold(ctx: &EvalContext<'_>, limit: f32) -> Result<f32> {
     checked(SIMILARITY.0, limit.into())?;
-    ctx.session.set_setting(SIMILARITY.0, &limit.to_string(), false).map(|_| limit)
+    ctx.session.set_setting(SIMILARITY.0, Some(&limit.to_string()), false).map(|_| limit)
 }
 
 #[cfg(test)]

@@ -255,5 +255,5 @@ pub(crate) fn set_config(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum>
         ));
     };
     let local = local.as_bool().unwrap_or(false);
-    ctx.session.set_setting(name, value.as_str().unwrap_or(""), local).map(Datum::text)
+    ctx.session.set_setting(name, value.as_str(), local).map(Datum::text)
 }
