@@ -38,7 +38,8 @@ impl Binder<'_> {
                 return Ok(Some(self.column(known.0)));
             }
         }
-        let id = self.new_col(name, ColumnType::plain(bound.ty));
+        let ty = self.polymorphic_result(bound.function.args, bound.function.ret, &bound.args, bound.ty);
+        let id = self.new_col(name, ty);
         let aggs = &mut self.levels[owner].aggs;
         // The subqueries of FILTER run first, because they decide whether those of the arguments run.
         let mut tested: Vec<ColId> = bound.filter.iter().flat_map(expr_cols).collect();

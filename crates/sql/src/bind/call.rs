@@ -366,7 +366,7 @@ impl Binder<'_> {
         if let Some(id) = same.map(|call| call.0) {
             return Ok(self.column(id));
         }
-        let id = self.new_col(function.name, ColumnType::plain(ty));
+        let id = self.new_col(function.name, self.set_result(function.name, &out, ty.into()));
         if columns.len() > 1 {
             let fields = function.columns.iter().zip(&columns).map(|((name, _), ty)| ((*name).into(), *ty));
             self.cols[id as usize].fields = Some(fields.collect());

@@ -398,8 +398,18 @@ impl Binder<'_> {
                 }
                 (_, None) => -1,
             },
-            Expr::Array(items, _) => {
-                items.first().map_or(-1, |first| self.same_typmod(items.iter(), first.ty()).max(-1))
+            Expr::Array(items, _) => items.first().map_or(-1, |first| {
+                let ty = ColumnType::with_typmod(first.ty(), self.same_typmod(items.iter(), first.ty()));
+                // Members that are arrays add a dimension, and the result does not have their own domain.
+                ty.element().unwrap_or(ty).typmod
+            }),
+            Expr::Call { function, args, ty } if function.name == sql_eval::routine::NAME => {
+                self.routine_result(args, *ty).typmod
+            }
+            Expr::Call { function, args, ty }
+                if function.oid != 0 && matches!(function.ret, ReturnType::AnyArray) =>
+            {
+                self.polymorphic_result(function.args, function.ret, args, *ty).typmod
             }
             Expr::Subscript { array, .. } | Expr::Slice { array, .. } => {
                 self.column_type(array).element().map_or(-1, |element| element.typmod)

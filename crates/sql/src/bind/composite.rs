@@ -171,10 +171,7 @@ impl Binder<'_> {
 
     /// The OID of an expression's type, if that is a domain or an array of one.
     pub(super) fn domain_oid(&self, value: &Expr) -> Option<u32> {
-        let callee = sql_eval::routine::called(value)
-            .and_then(|id| self.catalog.routine_by_id(catalog::DescriptorId(id)));
-        let declared = callee.and_then(|callee| callee.returns.declared());
-        self.oid_of_domain(declared.unwrap_or_else(|| self.column_type(value)))
+        self.oid_of_domain(self.column_type(value))
     }
 
     /// The same for a type.

@@ -5,7 +5,7 @@
 //! So with `f(text)` and `f(email)`, only an `email` calls the second one.
 
 use catalog::RoutineType;
-use datum::Type;
+use datum::{ColumnType, Type};
 use sql_eval::Expr;
 
 use super::Binder;
@@ -55,4 +55,12 @@ impl Binder<'_> {
 /// Whether one of these parameters is a domain. Then an overload is not the same as a built-in one for the base types.
 pub(super) fn has_domain(declared: &[RoutineType]) -> bool {
     declared.iter().any(|ty| ty.declared().is_some_and(|ty| ty.named_domain().is_some()))
+}
+
+/// What stands for a value of this type in the choice of an overload. It shows the domain, if the type is one.
+pub(super) fn with_domain(stand_in: Expr, ty: Option<ColumnType>) -> Expr {
+    match ty.filter(|ty| ty.named_domain().is_some()) {
+        Some(to) => Expr::Cast { expr: Box::new(stand_in), to, explicit: false },
+        None => stand_in,
+    }
 }

@@ -369,6 +369,7 @@ impl Binder<'_> {
             let written = lists.next_if(|list| list.iter().map(|(name, _)| name.text.as_str()).eq(names));
             let mut collations = written.into_iter().flatten().map(|(_, ty)| ty.collation.as_ref());
             for (ty, name) in super::result_types::of_function(function, args, types).into_iter().zip(names) {
+                let ty = if types.len() == 1 { self.set_result(function, args, ty) } else { ty };
                 let ty = collations.next().flatten().map_or(Ok(ty), |name| self.with_collation(ty, name))?;
                 // A lone scalar function's column takes the alias.
                 let name = match alias {

@@ -118,7 +118,7 @@ impl Binder<'_> {
         if let Some(id) = same.map(|set| set.0) {
             return Ok(Some(self.as_domain(self.column(id), domain)));
         }
-        let id = self.new_col(&callee.name, ColumnType::plain(ty));
+        let id = self.new_col(&callee.name, self.routine_result(&args, ty));
         self.cols[id as usize].fields = result_fields(&args);
         self.level().sets.push((id, routine::NAME, args, ty));
         Ok(Some(self.as_domain(self.column(id), domain)))

@@ -14,7 +14,7 @@ use sql_eval::function::{self, ArgType};
 
 use super::Binder;
 use super::coerce::{Candidate, Choice};
-use super::domain_overloads::has_domain;
+use super::domain_overloads::{has_domain, with_domain};
 use super::routine_overloads::PolymorphicTypes;
 use super::scope::PendingSubquery;
 use crate::deparse::quote_identifier;
@@ -70,7 +70,8 @@ impl Binder<'_> {
         array: (&Expr, Pos),
     ) -> Result<Option<Expr>> {
         let element = array.0.ty().element();
-        let sample = Expr::Const(Datum::Null, element.unwrap_or(Type::Unknown));
+        let declared = self.column_type(array.0).element();
+        let sample = with_domain(Expr::Const(Datum::Null, element.unwrap_or(Type::Unknown)), declared);
         let Some(operator) = self.user_operator(op, [left.0, &sample])? else { return Ok(None) };
         if let Some(clause) = self.level().clause.no_subquery() {
             return Err(Error::unsupported(format!("ANY or ALL with a user's operator in {clause}"))
@@ -84,7 +85,7 @@ impl Binder<'_> {
             )
         };
         let array = self.coerce(array.0.clone(), array.1, element.array_of().ok_or_else(no_array)?)?;
-        let item = self.new_col("unnest", ColumnType::plain(element));
+        let item = self.new_col("unnest", declared.unwrap_or(element.into()));
         let args = vec![(left.0.clone(), left.1), (self.column(item), NO_POS)];
         let test = self.apply_written(&operator, op, args)?;
         let test = self.coerce_bool(test, op.pos, "ANY or ALL")?;

@@ -1,7 +1,7 @@
 //! Calls of window functions, and definitions of windows and frames.
 
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Result, Type};
+use datum::{Error, Result, Type};
 use sql_eval::{Expr, function};
 
 use super::Binder;
@@ -78,7 +78,7 @@ impl Binder<'_> {
                 )
                 .at(pos as usize));
             };
-            let ty = bound.ty;
+            let ty = self.polymorphic_result(bound.function.args, bound.function.ret, &bound.args, bound.ty);
             let (args, filter) = (bound.args.clone(), bound.filter.clone());
             (WindowFunctionKind::Aggregate(bound), args, filter, ty)
         } else {
@@ -108,10 +108,11 @@ impl Binder<'_> {
                 bound.push(self.coerce(expr, at, *ty)?);
             }
             let ty = result_type(chosen.ret, chosen.args, &wanted);
+            let ty = self.polymorphic_result(chosen.args, chosen.ret, &bound, ty);
             (WindowFunctionKind::Window(chosen.name), bound, None, ty)
         };
-        let id = self.new_col(name, ColumnType::plain(ty));
-        let made = WindowCall { function, args, filter, frame, ty };
+        let id = self.new_col(name, ty);
+        let made = WindowCall { function, args, filter, frame, ty: ty.ty };
         let groups = &mut self.level().windows;
         let same = groups.iter_mut().find(|g| {
             g.partition.len() == window.partition.len()
