@@ -18,6 +18,7 @@ use sql_eval::{Expr, routine};
 use super::Binder;
 use super::coerce::{Candidate, Choice, choose};
 use super::ddl::{full, invalid_definition};
+use super::domain_overloads::has_domain;
 use super::errors::no_function;
 use super::from::without_position;
 use super::routine_call::{stored_routine_name, written_signature};
@@ -114,6 +115,13 @@ impl Binder<'_> {
         }
         // The functions of a polymorphic aggregate must take any type. Two types that have nothing in common show that.
         let mut results = Vec::new();
+        let mut declared_result = None;
+        // The choice among overloads needs the domains of the state and of the arguments.
+        let inputs = [aggregate.state].into_iter().chain(routine.params.iter().map(|param| param.ty));
+        let domain = |(at, ty): (u32, RoutineType)| {
+            ty.declared().filter(|own| own.named_domain().is_some()).map(|own| (at, own.typmod))
+        };
+        self.param_domains = (0..).zip(inputs).filter_map(domain).collect();
         for sample in [Type::Uuid, Type::Bool] {
             let ty = |param: &catalog::Parameter| match param.ty {
                 RoutineType::Polymorphic(which) if which.is_array() => sample.array_of().unwrap_or(sample),
@@ -129,6 +137,8 @@ impl Binder<'_> {
             let is_volatile = calls.iter().any(|call| call.volatility() == Volatility::Volatile);
             routine.volatility = if is_volatile { Volatility::Volatile } else { Volatility::Stable };
             results.push(steps.finish.ty());
+            let finish = routine::called(&steps.finish).map(DescriptorId);
+            declared_result = finish.and_then(|id| self.catalog.routine_by_id(id)?.returns.declared());
         }
         let is_compatible = routine
             .params
@@ -136,7 +146,9 @@ impl Binder<'_> {
             .any(|param| matches!(param.ty, RoutineType::Polymorphic(own) if own.is_compatible()));
         routine.returns = match (results.as_slice(), is_compatible) {
             _ if create.finish.is_none() => aggregate.state,
-            ([one, other], _) if one == other => RoutineType::of(*one),
+            ([one, other], _) if one == other => {
+                declared_result.map_or_else(|| RoutineType::of(*one), RoutineType::Exact)
+            }
             ([Type::Array(_), _], false) => RoutineType::Polymorphic(Polymorphic::Array),
             ([Type::Array(_), _], true) => RoutineType::Polymorphic(Polymorphic::CompatibleArray),
             (_, false) => RoutineType::Polymorphic(Polymorphic::Element),
@@ -231,20 +243,26 @@ impl Binder<'_> {
                 Error::unsupported("WITHIN GROUP or a named argument for this aggregate").at(pos as usize)
             );
         }
-        let (rows, mut types) = self.collected_rows(call, pos)?;
-        for (ty, arg) in types.iter_mut().zip(&call.args) {
+        let (rows, mut values) = self.collected_rows(call, pos)?;
+        for (value, arg) in values.iter_mut().zip(&call.args) {
             if matches!(arg.value.kind, ExprKind::String(_) | ExprKind::Null) {
-                *ty = Type::Unknown;
+                *value = Expr::Const(Datum::Null, Type::Unknown);
             }
         }
+        let types: Vec<Type> = values.iter().map(Expr::ty).collect();
         let overloads = overloads(&routines, call, &types);
         let params: Vec<_> = overloads.iter().map(Overload::arg_types).collect();
         let candidates =
             params.iter().enumerate().map(|(index, args)| Candidate { args, variadic: false, index });
         let unknown = || no_function(&written_signature(call, &types)).at(pos as usize);
-        let Choice::One(index) = choose(&candidates.collect::<Vec<_>>(), &types, false) else {
-            return Err(unknown());
+        let candidates: Vec<Candidate<'_>> = candidates.collect();
+        let choice = if overloads.iter().any(|overload| has_domain(&overload.declared)) {
+            let values: Vec<&Expr> = values.iter().collect();
+            self.choose_declared(&candidates, &|at| Some(&overloads.get(at)?.declared[..]), &values, false)
+        } else {
+            choose(&candidates, &types, false)
         };
+        let Choice::One(index) = choice else { return Err(unknown()) };
         let Overload { routine: callee, declared, .. } = &overloads[index];
         self.note_routine(callee, call)?;
         self.note_routine_call(call, callee.id, declared, &types);
@@ -254,10 +272,10 @@ impl Binder<'_> {
         let typed = declared.iter().map(|ty| Some(Expr::Const(Datum::Null, resolved.ty(*ty)?)));
         let args: Option<Vec<Expr>> = typed.chain([Some(rows)]).collect();
         let (args, result) = args.zip(resolved.ty(callee.returns)).ok_or_else(unknown)?;
-        Ok(Some(routine::call(
-            callee.volatility,
-            routine::arguments(callee.id.0, &callee.name, (Datum::Null, result), args),
-        )))
+        let args = routine::arguments(callee.id.0, &callee.name, (Datum::Null, result), args);
+        // The state has the base type, so nothing else has checked a result that is the state.
+        let domain = callee.returns.declared().filter(|ty| ty.named_domain().is_some());
+        Ok(Some(self.as_domain(routine::call(callee.volatility, args), domain)))
     }
 
     /// The arguments of the aggregate or window function that gives this value.
@@ -271,8 +289,8 @@ impl Binder<'_> {
         args.map(Vec::as_slice)
     }
 
-    /// `array_agg` of the rows of a call's arguments, and the types of the arguments.
-    fn collected_rows(&mut self, call: &FunctionCall, pos: Pos) -> Result<(Expr, Vec<Type>)> {
+    /// `array_agg` of the rows of a call's arguments, and these arguments.
+    fn collected_rows(&mut self, call: &FunctionCall, pos: Pos) -> Result<(Expr, Vec<Expr>)> {
         let row = ExprKind::Row(call.args.iter().map(|arg| arg.value.clone()).collect());
         let collect = FunctionCall {
             name: vec![named("pg_catalog", pos), named("array_agg", pos)],
@@ -283,8 +301,8 @@ impl Binder<'_> {
         let rows = self.call(&collect, pos)?;
         match self.aggregate_arguments(&rows) {
             Some([Expr::Row(items, _)]) if items.len() == call.args.len() => {
-                let types = items.iter().map(Expr::ty).collect();
-                Ok((rows, types))
+                let values = items.clone();
+                Ok((rows, values))
             }
             _ => Err(Error::unsupported("* among the arguments of a user's aggregate").at(pos as usize)),
         }
