@@ -98,6 +98,11 @@ impl<'e> OperandCase<'e> {
         Some([self.operand.clone(), Self::value_in(condition).clone()])
     }
 
+    /// Whether this is `operand IS NOT NULL` of a row, which tests each field.
+    pub fn is_not_null_test(&self) -> bool {
+        matches!(self.whens, [(Expr::And(_), Expr::Const(Datum::Bool(true), _))])
+    }
+
     pub(crate) fn eval(&self, row: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
         let value = self.operand.eval(row, ctx)?;
         for (condition, result) in self.whens {

@@ -604,6 +604,26 @@ impl Binder<'_> {
         self.stored_text || self.levels.last().is_some_and(|l| l.clause.no_subquery().is_some())
     }
 
+    /// Whether the catalog keeps the text of the bound expression, and not the text that the user has written.
+    pub(crate) fn is_deparsed(&self) -> bool {
+        use Clause::{Check, Default, Generated, IndexExpr, IndexPredicate, Policy, RowFilter, TriggerWhen};
+        let clause = self.levels.last().map(|level| level.clause);
+        self.stored_text
+            || matches!(
+                clause,
+                Some(
+                    Check
+                        | Default
+                        | Generated
+                        | IndexExpr
+                        | IndexPredicate
+                        | Policy
+                        | RowFilter
+                        | TriggerWhen
+                )
+            )
+    }
+
     /// A whole row as a value, with the names of its columns.
     pub(crate) fn row_value(&self, row: &WholeRow) -> Expr {
         let first = row.cols.first().map(|col| col.id);

@@ -101,7 +101,12 @@ impl Binder<'_> {
     }
 
     /// IS DISTINCT FROM with a user's `=`, which sees only values that are not NULL.
-    pub(super) fn distinct_by_user_operator(&mut self, op: &OpName, args: [(Expr, Pos); 2]) -> Result<Expr> {
+    pub(super) fn distinct_by_user_operator(
+        &mut self,
+        op: &OpName,
+        mut args: [(Expr, Pos); 2],
+    ) -> Result<Expr> {
+        let operand = (!self.may_copy([&args[0].0, &args[1].0])).then(|| self.pair_operand(&mut args));
         // Unlike IS NULL, this does not look into a row.
         let mut nulls = Vec::new();
         for (arg, _) in &args {
@@ -112,9 +117,15 @@ impl Binder<'_> {
                 negated: true,
             });
         }
-        let whens = vec![(Expr::And(nulls.clone()), Expr::bool(false)), (Expr::Or(nulls), Expr::bool(true))];
+        let mut whens =
+            vec![(Expr::And(nulls.clone()), Expr::bool(false)), (Expr::Or(nulls), Expr::bool(true))];
         let differs = Expr::Not(Box::new(self.operator_call(op, args.into())?));
-        Ok(Expr::Case { whens, otherwise: Some(Box::new(differs)), ty: Type::Bool })
+        let Some(operand) = operand else {
+            return Ok(Expr::Case { whens, otherwise: Some(Box::new(differs)), ty: Type::Bool });
+        };
+        // Only the conditions get the operand.
+        whens.push((differs, Expr::bool(true)));
+        Ok(operand.case(whens, Some(Box::new(Expr::bool(false))), Type::Bool))
     }
 
     /// A call of the user's or built-in function behind an operator or a cast.

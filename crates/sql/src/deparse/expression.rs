@@ -278,6 +278,11 @@ impl Show<'_> {
                 if let Some(args) = case.and_then(|case| case.nullif_args()) {
                     return self.call("NULLIF", &args);
                 }
+                if let Some(case) = case.filter(OperandCase::is_not_null_test) {
+                    self.push("(");
+                    self.show(case.operand, true);
+                    return self.push(" IS NOT NULL)");
+                }
                 self.push("CASE");
                 if let Some(case) = case {
                     self.push(" ");

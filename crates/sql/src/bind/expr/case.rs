@@ -34,7 +34,7 @@ impl Binder<'_> {
             conditions.push(match &operand {
                 Some((o, at)) => {
                     let op = OpName { symbol: "=".into(), schema: None, pos };
-                    self.operator_call(&op, vec![(o.compared(), *at), (condition, when.pos)])?
+                    self.operator_call(&op, vec![(self.compared(o), *at), (condition, when.pos)])?
                 }
                 None => self.coerce_bool(condition, when.pos, "CASE/WHEN")?,
             });

@@ -7,7 +7,6 @@ use datum::semantics::Semantics;
 use datum::{Datum, Error, Result, Type};
 use sql_eval::Expr;
 use sql_eval::expr::InList;
-use sql_eval::operand::Operand;
 
 use crate::bind::Binder;
 use crate::logical::volatile;
@@ -126,7 +125,7 @@ impl Binder<'_> {
                     return Err(too_deep());
                 }
                 let first =
-                    a.first().zip(b.first()).filter(|(x, y)| a.len() > 1 && self.may_copy_fields(x, y));
+                    a.first().zip(b.first()).filter(|(x, y)| a.len() > 1 && self.may_copy([&x.0, &y.0]));
                 let first = first.map(|(x, y)| (x.clone(), y.clone()));
                 let strict = OpName { symbol: symbol[..1].into(), schema: None, pos: op.pos };
                 let equal = OpName { symbol: "=".into(), schema: None, pos: op.pos };
@@ -134,7 +133,7 @@ impl Binder<'_> {
                 for (x, y) in a.into_iter().zip(b).rev() {
                     out = Some(match out {
                         None => self.operator_call(op, vec![x, y])?,
-                        Some(rest) if !self.may_copy_fields(&x, &y) => {
+                        Some(rest) if !self.may_copy([&x.0, &y.0]) => {
                             self.compare_fields_once([&strict, &equal], [x, y], rest)?
                         }
                         Some(rest) => {
@@ -160,10 +159,6 @@ impl Binder<'_> {
         }
     }
 
-    fn may_copy_fields(&self, x: &(Expr, Pos), y: &(Expr, Pos)) -> bool {
-        !self.is_too_large_to_copy(&x.0) && !self.is_too_large_to_copy(&y.0)
-    }
-
     /// `x < y OR (x = y AND rest)` as a CASE over `ROW(x, y)`, which evaluates each field once.
     fn compare_fields_once(
         &mut self,
@@ -171,20 +166,14 @@ impl Binder<'_> {
         mut pair: [(Expr, Pos); 2],
         rest: Expr,
     ) -> Result<Expr> {
-        let mut fields = Vec::new();
-        let placeholder = Operand::Once(Expr::Row(Vec::new(), None)).compared();
-        // A literal or a parameter may still lack its type.
-        for (value, _) in pair.iter_mut().filter(|(value, _)| !value.children().is_empty()) {
-            let field = Expr::Field(Box::new(placeholder.clone()), fields.len() as u32, value.ty());
-            fields.push(std::mem::replace(value, field));
-        }
+        let operand = self.pair_operand(&mut pair);
         let is_less = self.operator_call(less, pair.to_vec())?;
         let whens = vec![
             (is_less.clone(), Expr::bool(true)),
             (self.operator_call(equal, pair.into())?, rest),
             (Expr::Not(Box::new(is_less)), Expr::bool(false)),
         ];
-        Ok(Operand::Once(Expr::Row(fields, None)).case(whens, None, Type::Bool))
+        Ok(operand.case(whens, None, Type::Bool))
     }
 
     pub(super) fn is_distinct(

@@ -48,7 +48,7 @@ impl Binder<'_> {
         let op = OpName { symbol: "=".into(), schema: None, pos };
         let left = self.case_operand(left);
         let compared = left.compared();
-        let test = self.operator_call(&op, vec![(compared.clone(), a.pos), (right, b.pos)])?;
+        let test = self.operator_call(&op, vec![(self.compared(&left), a.pos), (right, b.pos)])?;
         // The result has the type that the operator takes on the left: `NULLIF(1, 2.5)` is numeric.
         let taken = match &test {
             Expr::Call { function, args, .. } => sql_eval::routine::shown(function.name, args).1[0].clone(),

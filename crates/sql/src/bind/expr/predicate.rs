@@ -1,12 +1,32 @@
 //! Predicates with a syntax of their own: IS NULL, IS TRUE, BETWEEN and LIKE.
 
-use datum::{Result, Type};
+use datum::semantics::Semantics;
+use datum::volatility::Volatility;
+use datum::{Datum, Result, Type};
 use sql_eval::Expr;
+use sql_eval::function::{ArgType, Function, ReturnType};
 use sql_eval::operand::Operand;
 
 use super::compare::present_row;
 use crate::bind::Binder;
 use crate::parse::ast::{self, LikeKind, OpName, Pos, Truth};
+
+/// IS NOT NULL of a record whose fields only its value tells. It counts as stable, so that only the gateway evaluates it.
+static HAS_ALL_FIELDS: Function = Function {
+    name: "has_no_null_field",
+    oid: 0,
+    args: &[ArgType::Exact(Type::Record)],
+    variadic: false,
+    ret: ReturnType::Exact(Type::Bool),
+    strict: false,
+    volatility: Volatility::Stable,
+    eval: |args, _| {
+        Ok(Datum::Bool(matches!(args, [Datum::Record(row)] if !row.fields.iter().any(Datum::is_null))))
+    },
+    typed: None,
+    comparison: None,
+    operator: None,
+};
 
 impl Binder<'_> {
     /// IS NULL.
@@ -20,8 +40,7 @@ impl Binder<'_> {
         let value = present_row(value);
         if negated && let Some(types) = self.field_types(&value) {
             // IS NOT NULL is true if no field is NULL.
-            let row =
-                if self.is_too_large_to_copy(&value) { Operand::Once(value) } else { Operand::Copied(value) };
+            let row = self.case_operand(value);
             let field = |(at, ty): (u32, Type)| {
                 let field = Expr::Field(Box::new(row.compared()), at, ty);
                 Expr::Not(Box::new(Expr::is_null_value(field)))
@@ -43,6 +62,13 @@ impl Binder<'_> {
                 })
                 .collect::<Vec<_>>();
             return Expr::And(tests);
+        }
+        if negated
+            && value.ty() == Type::Record
+            && !self.is_deparsed()
+            && self.semantics == Semantics::Current
+        {
+            return Expr::call(&HAS_ALL_FIELDS, vec![value]);
         }
         let value = match value {
             Expr::Const(v, Type::Unknown) => Expr::Const(v, Type::Text),
