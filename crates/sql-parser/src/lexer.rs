@@ -224,15 +224,10 @@ impl Lexer<'_> {
                 self.quoted_string(start, start + 1, false)?;
                 return Ok(make(Tok::Hex, self.i));
             }
+            // `N'…'` is `NCHAR '…'`.
             b'n' | b'N' if next == b'\'' => {
-                self.quoted_string(start, start + 1, false)?;
-                // The rest is a string that begins one byte later.
-                return Ok(Token {
-                    tok: Tok::String,
-                    kw: K::IDENT,
-                    pos: start as u32 + 1,
-                    end: self.i as u32,
-                });
+                self.i += 1;
+                return Ok(Token { kw: K::NCHAR, ..make(Tok::Word, self.i) });
             }
             b'u' | b'U' if next == b'&' && self.at(start + 2) == b'\'' => {
                 self.quoted_string(start, start + 2, false)?;

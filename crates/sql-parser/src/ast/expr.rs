@@ -15,6 +15,15 @@ pub struct Expr {
     pub pos: Pos,
 }
 
+impl Expr {
+    /// The string of `N'…'`. That is the only cast whose type begins one byte before its operand.
+    pub fn national_string(&self) -> Option<&Expr> {
+        let ExprKind::Cast(string, ty) = &self.kind else { return None };
+        let is_bpchar = ty.name.last().is_some_and(|name| name.text == "bpchar");
+        (is_bpchar && string.pos.checked_sub(1) == Some(ty.pos)).then_some(&**string)
+    }
+}
+
 /// Kinds of expressions.
 #[derive(Clone, Debug)]
 pub enum ExprKind {

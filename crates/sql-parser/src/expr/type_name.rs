@@ -88,7 +88,8 @@ impl Parser<'_> {
                 let varying = t.kw == K::VARCHAR || self.eat(K::VARYING);
                 let mut ty = pg_type(if varying { "varchar" } else { "bpchar" }, pos);
                 ty.modifiers = self.type_modifiers()?;
-                if ty.modifiers.is_empty() && !varying {
+                // In `char 'abc'`, the string decides the length.
+                if ty.modifiers.is_empty() && !varying && !self.is_string() {
                     ty.modifiers = vec![expr(ExprKind::Integer("1".into()), pos)];
                 }
                 Ok(ty)

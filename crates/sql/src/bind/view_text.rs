@@ -92,6 +92,8 @@ pub(crate) struct Mentions {
     known: BTreeMap<ColId, (DescriptorId, ColumnId)>,
     /// Items of select lists that are only such a name.
     outputs: Vec<Pos>,
+    /// The letters N of `N'…'`.
+    national_strings: BTreeSet<Pos>,
     /// Literals of enums.
     labels: Vec<(u32, Pos)>,
     /// Literals of regclass that name a sequence.
@@ -166,6 +168,9 @@ impl Mentions {
         edits.extend(self.object_edits(text, &tokens, name));
         edits.extend(self.value_edits(text, &tokens, None));
         edits.extend(self.index_edits(text, &tokens));
+        // Version 0.5.0 would cut `NCHAR '…'` to one character.
+        let typed = |pos: &Pos| (*pos as usize..*pos as usize + 1, "pg_catalog.bpchar ".to_owned());
+        edits.extend(self.national_strings.iter().map(typed));
         for (range, new) in self.name_edits(text, &tokens, name) {
             let cast = self.casts.get(&(range.start as Pos));
             edits.push((range, cast.map_or_else(|| new.clone(), |(ty, _)| format!("{new}::{ty}"))));

@@ -315,6 +315,8 @@ impl<'a> Printer<'a> {
             String(text) => self.push(&quote_string(text)),
             Bits(bits) => self.push(&format!("'{bits}'::\"bit\"")),
             Param(n) => self.push(&format!("${n}")),
+            // Only earlier releases have stored this form, in which it has no type.
+            Cast(inner, _) if expr.national_string().is_some() => self.expr(inner, Parent::None),
             Cast(inner, ty) => self.cast(inner, ty),
             Unary(op, inner) => {
                 self.open();

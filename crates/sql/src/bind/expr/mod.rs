@@ -48,7 +48,16 @@ impl Binder<'_> {
                 self.literal(bits, Type::Builtin(datum::builtin::Builtin::Bit).into(), false)
             }
             ExprKind::Param(n) => self.param_reference(*n),
-            ExprKind::Cast(inner, ty) => self.cast(inner, ty, pos),
+            ExprKind::Cast(inner, ty) => {
+                if e.national_string().is_some() {
+                    // Up to version 0.5.0 it had no type. Later definitions are stored with the type in its place.
+                    if self.own_definition().is_some() {
+                        return self.expr(inner);
+                    }
+                    self.note_national_string(pos);
+                }
+                self.cast(inner, ty, pos)
+            }
             ExprKind::Unary(op, inner) => self.unary(op, inner),
             ExprKind::Binary(op, left, right) => self.binary(op, left, right),
             ExprKind::And(items) => Ok(Expr::And(self.bools(items, "AND")?)),

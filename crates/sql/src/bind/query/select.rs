@@ -417,6 +417,10 @@ impl Binder<'_> {
                     let expr = self.in_clause(clause, |b| b.expr(&item.expr))?;
                     let name = match &item.alias {
                         Some(alias) => alias.text.clone(),
+                        // Up to version 0.5.0 `N'…'` gave no name, and a stored text may rely on that.
+                        None if item.expr.national_string().is_some() && self.own_definition().is_some() => {
+                            "?column?".into()
+                        }
                         None => column_name(&item.expr).into(),
                     };
                     out.push(Item { expr, name, pos, hidden: false });

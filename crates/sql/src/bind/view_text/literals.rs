@@ -109,6 +109,12 @@ impl Binder<'_> {
         }
     }
 
+    pub(crate) fn note_national_string(&mut self, pos: Pos) {
+        if let Some(mentions) = self.noted() {
+            mentions.national_strings.insert(pos);
+        }
+    }
+
     /// A literal of regclass. `name` has the schema, unless that is temporary.
     pub(crate) fn note_literal_relation(&mut self, relation: Relation, name: Option<&str>, pos: Pos) {
         let Some(mentions) = self.noted().filter(|_| pos != NO_POS) else { return };
