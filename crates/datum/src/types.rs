@@ -451,9 +451,9 @@ impl ColumnType {
         ColumnType { ty, typmod: length + 4, collation: None }
     }
 
-    /// Whether it is `bpchar` without a length, whose equal values can differ in their trailing blanks.
+    /// Whether it is `bpchar` without a length, or an array of that. Its equal values can differ in trailing blanks.
     pub fn has_any_padding(self) -> bool {
-        self.ty == Type::Bpchar && self.typmod < 0
+        self.ty.innermost() == Type::Bpchar && self.typmod < 0
     }
 
     /// numeric(precision, scale); the scale may be negative.

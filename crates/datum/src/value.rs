@@ -278,10 +278,13 @@ impl Datum {
         }
     }
 
-    /// A value of character(n) as it compares: without its padding.
+    /// A value of character(n), or an array of such, as it compares: without its padding.
     pub fn unpadded(&self) -> Datum {
         match self {
             Datum::Text(s) if s.ends_with(' ') => Datum::text(s.trim_end_matches(' ')),
+            Datum::Array(array) => {
+                array.with_items(array.element, array.items.iter().map(Datum::unpadded).collect()).into()
+            }
             other => other.clone(),
         }
     }

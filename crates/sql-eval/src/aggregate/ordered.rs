@@ -128,7 +128,9 @@ impl AggregateCall {
 /// The order of two values of an expression.
 fn compare_as(expr: Option<&Expr>, a: &Datum, b: &Datum) -> Ordering {
     match (a, expr) {
-        (Datum::Text(_), Some(expr)) if expr.ty() == Type::Bpchar => a.unpadded().compare(&b.unpadded()),
+        (Datum::Text(_) | Datum::Array(_), Some(expr)) if expr.ty().innermost() == Type::Bpchar => {
+            a.unpadded().compare(&b.unpadded())
+        }
         _ => a.compare(b),
     }
 }

@@ -1,4 +1,4 @@
-//! Sorts and groups of `bpchar` values. Their trailing blanks do not count.
+//! Sorts and groups of `bpchar` values, and of arrays of them. Their trailing blanks do not count.
 //!
 //! A sort key is cast to `text`, which trims it: `'a'` comes before `'a\n'`, although a blank comes after a line break.
 //! The values of one `character(n)` column all have one length, so they can be grouped as they are. A UNION or CASE
@@ -58,10 +58,18 @@ pub(super) fn trim_keys(planner: &mut Planner<'_>, rel: &mut Rel) {
         _ => return,
     };
     for key in grouped.iter_mut().filter(|key| has_any_length(planner, key)) {
-        *key = trimmed(key);
+        *key = without_padding(key);
     }
-    for key in sorted.iter_mut().filter(|key| key.expr.ty() == Type::Bpchar) {
-        key.expr = trimmed(&key.expr);
+    for key in sorted.iter_mut().filter(|key| key.expr.ty().innermost() == Type::Bpchar) {
+        key.expr = without_padding(&key.expr);
+    }
+}
+
+/// [`trimmed`], also for an array. No index has the order of such an array.
+fn without_padding(value: &Expr) -> Expr {
+    match value.ty() {
+        Type::Array(Type::Bpchar) => implicit(value, Type::Array(&Type::Text)),
+        _ => trimmed(value),
     }
 }
 
@@ -96,7 +104,7 @@ pub(super) fn has_any_length(planner: &Planner<'_>, expr: &Expr) -> bool {
     match expr {
         Expr::Column(id, _) => planner.cols[*id as usize].ty.has_any_padding(),
         Expr::Cast { to, .. } => to.has_any_padding(),
-        _ => expr.ty() == Type::Bpchar,
+        _ => expr.ty().innermost() == Type::Bpchar,
     }
 }
 
@@ -106,10 +114,11 @@ fn trim_groups(planner: &mut Planner<'_>, rel: &mut Rel) {
     let Rel::Aggregate { group, aggs, .. } = rel else { return };
     let mut shown: Vec<(ColId, Expr)> = Vec::new();
     for (id, key) in group {
-        let min = has_any_length(planner, key).then(|| function::aggregate("min", &[Type::Bpchar]));
+        let min = has_any_length(planner, key).then(|| function::aggregate("min", &[key.ty()]));
         let Some(function) = min.flatten() else { continue };
-        let (text, least) = (planner.new_col("key", Type::Text), planner.new_col("min", Type::Bpchar));
-        let (args, ty) = (vec![key.clone()], Type::Bpchar);
+        let (args, ty) = (vec![key.clone()], key.ty());
+        let bare = without_padding(key);
+        let (text, least) = (planner.new_col("key", bare.ty()), planner.new_col("min", ty));
         aggs.push((
             least,
             AggregateCall { function, args, distinct: false, filter: None, order_by: Vec::new(), ty },
@@ -117,7 +126,7 @@ fn trim_groups(planner: &mut Planner<'_>, rel: &mut Rel) {
         // A grouping set without the key shows NULL.
         let is_in_set = Expr::Not(Box::new(Expr::is_null_value(planner.col(text))));
         shown.push((*id, Expr::Case { whens: vec![(is_in_set, planner.col(least))], otherwise: None, ty }));
-        (*id, *key) = (text, trimmed(key));
+        (*id, *key) = (text, bare);
     }
     if !shown.is_empty() {
         let column =

@@ -58,7 +58,7 @@ impl Binder<'_> {
             out.push(self.coerce(expr, pos, *ty)?);
         }
         let ty = result_type(function.ret, function.args, &wanted);
-        Ok(self.with_semantics(Expr::Call { function, args: out, ty }))
+        Ok(self.ignoring_padding(self.with_semantics(Expr::Call { function, args: out, ty })))
     }
 
     /// A function of pg_catalog that SQL has a syntax of its own for.
@@ -123,7 +123,7 @@ impl Binder<'_> {
                 }
                 self.add_search_definitions(function, &mut out)?;
                 let ty = result_type(function.ret, function.args, &wanted);
-                Ok(Some(self.with_semantics(Expr::Call { function, args: out, ty })))
+                Ok(Some(self.ignoring_padding(self.with_semantics(Expr::Call { function, args: out, ty }))))
             }
             Choice::Several => Err(Error::new(
                 sqlstate::AMBIGUOUS_FUNCTION,

@@ -107,6 +107,7 @@ impl Binder<'_> {
         for ((item, field), n) in items.into_iter().zip(to.fields()).zip(1..) {
             let (from, item) = (item.ty(), self.untyped_field(item));
             fields.push(match self.coerce_to_base(item, pos, field.ty.ty.into(), Coercion::Implicit)? {
+                Some(found) if self.converts_padding() => super::padding::padded(found, field.ty.typmod),
                 Some(found) => found,
                 None => {
                     let to = field.ty.ty;

@@ -45,6 +45,7 @@ mod merge;
 pub(crate) mod messages;
 mod named_arguments;
 pub(crate) mod nested;
+mod padding;
 pub(crate) mod plan_pins;
 mod polymorphic_domains;
 mod populate;

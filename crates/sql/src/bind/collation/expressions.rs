@@ -260,7 +260,12 @@ fn compares_inside(name: &str) -> Option<Purpose> {
 }
 
 /// One of those functions over the keys of its arguments.
-fn over_keys(function: &'static Function, args: &[Expr], ty: Type, order: &KeyOrder) -> Expr {
+pub(in crate::bind) fn over_keys(
+    function: &'static Function,
+    args: &[Expr],
+    ty: Type,
+    order: &KeyOrder,
+) -> Expr {
     let has_text = |ty: Type| ty.is_collatable() || ty.innermost().is_row();
     let args = args.iter().map(|arg| if has_text(arg.ty()) { order.key(arg.clone()) } else { arg.clone() });
     let call = Expr::Call { function, args: args.collect(), ty: key::type_for(ty) };

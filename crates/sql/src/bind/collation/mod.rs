@@ -21,6 +21,7 @@ use sql_eval::Expr;
 use sql_eval::collation::calls;
 
 use self::derivation::Derivation;
+pub(super) use self::expressions::over_keys;
 use super::Binder;
 use super::ddl::full;
 use crate::deparse::quote_identifier;

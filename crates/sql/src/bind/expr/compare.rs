@@ -9,6 +9,7 @@ use sql_eval::Expr;
 use sql_eval::expr::InList;
 
 use crate::bind::Binder;
+use crate::bind::padding::PADDED_ARRAY;
 use crate::logical::volatile;
 use crate::parse::ast::{self, ExprKind, OpName, Pos};
 use crate::stack::{DEPTH_MAX, too_deep};
@@ -48,7 +49,8 @@ impl Binder<'_> {
             let b: Vec<(Expr, Pos)> = b.iter().map(|e| (e.clone(), right.pos)).collect();
             return self.compare_bound_rows(op, a, b);
         }
-        self.written_operator(op, vec![(l, left.pos), (r, right.pos)])
+        let test = self.written_operator(op, vec![(l, left.pos), (r, right.pos)])?;
+        Ok(self.with_indexed_test(test))
     }
 
     /// Two whole rows compare as values, in which NULL fields are equal. Only row constructors compare field by field.
@@ -282,6 +284,7 @@ impl Binder<'_> {
                 let mixed = known.contains(&Type::Bpchar)
                     && known.iter().any(|ty| *ty != Type::Bpchar)
                     && items.iter().any(|(item, _)| item.has_columns());
+                let mixed = mixed || known.contains(&PADDED_ARRAY) && self.converts_padding();
                 let first = items.first().map_or(&l, |(item, _)| item);
                 let is_users = matches!(self.user_operator(&op, [&l, first]), Ok(Some(_)));
                 let ty = crate::bind::coerce::common(&types).filter(|_| !mixed && !is_users);

@@ -6,8 +6,8 @@ use datum::{Datum, Error, Result};
 use sql_eval::Expr;
 use sql_eval::operand::Operand;
 
-use crate::bind::Binder;
 use crate::bind::conditional_subqueries::only_where;
+use crate::bind::{Binder, padding};
 use crate::parse::ast::{self, OpName, Pos};
 
 impl Binder<'_> {
@@ -54,6 +54,7 @@ impl Binder<'_> {
             Expr::Call { function, args, .. } => sql_eval::routine::shown(function.name, args).1[0].clone(),
             _ => compared.clone(),
         };
+        let taken = padding::untrimmed(&taken).cloned().unwrap_or(taken);
         // Up to version 0.2.0 it had the type of the first argument.
         let taken = match taken {
             Expr::Cast { expr, explicit: false, .. } if self.semantics == Semantics::Legacy => *expr,

@@ -1,0 +1,27 @@
+-- The padding of character(n) does not count inside of arrays and rows. N'…' and char '…' have that type.
+CREATE TABLE route (id int PRIMARY KEY, stops char(4)[], short char(2)[], has_ab bool GENERATED ALWAYS AS (stops @> '{ab}') STORED, CHECK (stops <@ '{ab,cd,efgh}'));
+CREATE INDEX ON route USING gin (stops);
+INSERT INTO route VALUES (1, '{ab,cd}', '{ab,cd}'), (2, '{efgh}', '{ef}'), (3, NULL, '{ab}');
+SELECT id, has_ab, stops = short, stops <> short, stops <= short, stops @> short, stops IS DISTINCT FROM short, nullif(stops, short), stops IN ('{ab,cd}', '{x}') FROM route ORDER BY id;
+SELECT id FROM route WHERE stops && '{ab,efghi}';
+SELECT id FROM route WHERE NOT stops && '{ab,efghi}';
+SELECT id FROM route WHERE '{"ab      ",cd}' = stops;
+PREPARE passing(bpchar[]) AS SELECT id FROM route WHERE stops @> $1;
+EXECUTE passing('{cd}');
+SELECT a.id, b.id FROM route a JOIN route b ON a.stops = b.short;
+SELECT array_position(stops, 'cd'), array_positions(stops, 'ab'), array_remove(stops, 'ab'), array_replace(stops, 'cd', 'x'), array_remove(stops, NULL) FROM route WHERE id = 1;
+CREATE VIEW lists AS SELECT stops FROM route UNION ALL SELECT short FROM route;
+SELECT stops::text[], count(*) FROM lists GROUP BY stops ORDER BY stops;
+SELECT count(DISTINCT stops), (SELECT count(*) FROM (SELECT DISTINCT * FROM lists) d), (SELECT count(*) FROM (SELECT stops FROM route INTERSECT SELECT short FROM route) i) FROM lists;
+SELECT rank() OVER (ORDER BY stops) FROM lists ORDER BY 1;
+ALTER TABLE route RENAME stops TO halts;
+INSERT INTO route VALUES (4, '{ab}') RETURNING has_ab;
+CREATE TYPE place AS (country char(3), n int);
+CREATE TABLE office (at place);
+INSERT INTO office VALUES (('DE', 1));
+SELECT at = ROW('DE'::bpchar, 1), at = ROW('DE     '::bpchar, 1), at = ROW('DE x'::bpchar, 1), at = ROW(short[1], 1) FROM office, (SELECT '{DE}'::char(2)[]) s (short);
+SELECT N'a  ', pg_typeof(n'a'), N'a ' = 'a', N'a '::text || '|', length(N'a  '), char 'abc', national character 'de ' = 'de', character(2) 'abc';
+CREATE TABLE town (name text DEFAULT N'none  ');
+INSERT INTO town VALUES (N'Chur '), (DEFAULT);
+CREATE VIEW known AS SELECT name || '|' AS name, N'x ' = 'x' AS same FROM town WHERE name IN (N'Chur  ', N'none');
+SELECT * FROM known ORDER BY name;
