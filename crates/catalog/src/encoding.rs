@@ -556,8 +556,13 @@ mod tests {
         let descriptor = decode(bytes).expect("decodes");
         let Descriptor::Type(ty) = &descriptor else { panic!("{descriptor:?}") };
         let (partner, partner_array) = (DescriptorId(102), DescriptorId(103));
-        let range =
-            RangeDescriptor { subtype: datum::Type::Int4, is_multirange: false, partner, partner_array };
+        let range = RangeDescriptor {
+            subtype: datum::Type::Int4,
+            collation: None,
+            is_multirange: false,
+            partner,
+            partner_array,
+        };
         assert_eq!(ty.range(), Some(&range));
         assert_eq!(encode(&descriptor).expect("encodes"), bytes);
     }
@@ -584,6 +589,7 @@ mod tests {
         let id = |n: u32| DescriptorId(20_000 + n);
         let range = RangeDescriptor {
             subtype: datum::Type::Time,
+            collation: None,
             is_multirange: true,
             partner: id(2),
             partner_array: id(3),

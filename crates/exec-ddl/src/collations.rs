@@ -22,7 +22,8 @@ enum Dependent {
     Whole(DescriptorId),
     Column(DescriptorId, ColumnId),
     Attribute(DescriptorId, ColumnId),
-    Domain(Arc<TypeDescriptor>),
+    /// A domain or a range type.
+    Type(Arc<TypeDescriptor>),
     /// An index, or a part with a stored expression.
     Part(DescriptorId, Caller),
     Policy(DescriptorId, String),
@@ -143,7 +144,7 @@ impl Ddl<'_> {
                     self.drop_attribute(&before, ty, field)?;
                     self.refresh();
                 }
-                Dependent::Domain(domain) => Box::pin(self.drop_type(&domain, true, named, along)).await?,
+                Dependent::Type(ty) => Box::pin(self.drop_type(&ty, true, named, along)).await?,
                 Dependent::Part(owner, part) => self.remove_caller(owner, &part)?,
                 Dependent::Policy(table, name) => self.remove_policy(table, &name)?,
             }
@@ -198,8 +199,11 @@ impl Ddl<'_> {
             }
         }
         for ty in catalog.types(self.database()).filter(|ty| !named.contains(&ty.id)) {
-            if ty.domain().is_some_and(|domain| has_it(domain.base)) {
-                found.push((Dependent::Domain(ty.clone()), self.describe(ty.id)));
+            let range = ty.range().filter(|range| !range.is_multirange);
+            if ty.domain().is_some_and(|domain| has_it(domain.base))
+                || range.and_then(|range| range.collation).is_some_and(|own| own.oid() == id.0)
+            {
+                found.push((Dependent::Type(ty.clone()), self.describe(ty.id)));
             }
             for field in
                 ty.composite().iter().flat_map(|found| &found.fields).filter(|field| has_it(field.ty))

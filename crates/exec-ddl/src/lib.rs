@@ -141,8 +141,8 @@ impl Ddl<'_> {
                 Statement::AlterRoutineName { routine, change } => self.change_routine(routine, change)?,
                 Statement::CreateView(create) => self.create_view(create).await?,
                 Statement::CreateType { name, labels, kind } => self.create_type(name, labels, kind).await?,
-                Statement::CreateRange { name, multirange, subtype } => {
-                    self.create_range(name, multirange, *subtype).await?
+                Statement::CreateRange { name, multirange, subtype, collation } => {
+                    self.create_range(name, multirange, *subtype, *collation).await?
                 }
                 Statement::CreateCollation(create) => self.create_collation(create).await?,
                 Statement::AlterCollation { collation, change } => {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use catalog::*;
+use datum::collation::Collation;
 use datum::composite::Field;
 use datum::enums::{first_ranks, rank_between};
 use datum::error::sqlstate;
@@ -105,7 +106,12 @@ impl Ddl<'_> {
         name: &NewName,
         multirange: &NewName,
         subtype: Type,
+        collation: Option<Collation>,
     ) -> Result<()> {
+        if collation.is_some() {
+            self.node
+                .require_version(base::version::Version::RELEASE_0_6, "a range type with a collation")?;
+        }
         let range_ids = (self.next_id().await?, self.next_id().await?);
         let multirange_ids = (self.next_id().await?, self.next_id().await?);
         let both = [(name, false, range_ids, multirange_ids), (multirange, true, multirange_ids, range_ids)];
@@ -120,7 +126,13 @@ impl Ddl<'_> {
                 name: name.name.clone(),
                 owner: self.user(),
                 labels: Vec::new(),
-                kind: TypeKind::Range(RangeDescriptor { subtype, is_multirange, partner, partner_array }),
+                kind: TypeKind::Range(RangeDescriptor {
+                    subtype,
+                    collation,
+                    is_multirange,
+                    partner,
+                    partner_array,
+                }),
             })?;
         }
         Ok(())

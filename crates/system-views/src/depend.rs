@@ -95,6 +95,8 @@ impl Edges<'_> {
         }
         if let Some(range) = ty.range().filter(|range| range.is_multirange) {
             self.push(own, Object(TYPE, range.partner, 0), INTERNAL);
+        } else if let Some(collation) = ty.range().and_then(|range| range.collation) {
+            self.collation(own, collation.oid());
         }
         let Some(domain) = ty.domain() else { return };
         self.user_type(own, domain.base);

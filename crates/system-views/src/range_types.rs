@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use catalog::TypeDescriptor;
 use catalog::system_tables::pg_catalog::PG_RANGE;
+use catalog::{CatalogView, TypeDescriptor};
 use datum::builtin::range::{FAMILIES, family, is_range};
+use datum::collation::C_OID;
 use datum::{Batch, Datum, Result, Type};
 
 use super::rows::Rows;
@@ -28,12 +29,19 @@ fn pg_range(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let snapshot = &ctx.catalog.snapshot;
     let is_range = |ty: &&Arc<TypeDescriptor>| ty.range().is_some_and(|range| !range.is_multirange);
     let users = ctx.objects.types().filter(is_range).filter_map(|ty| family(snapshot.type_of(ty)));
+    let has_bytewise_default = ctx.catalog.default_collation().is_none_or(|own| own.is_bytewise());
     for family in FAMILIES.iter().copied().chain(users) {
+        let collation = match family.range {
+            Type::Range(range) if let Some(own) = range.definition().collation => own.oid(),
+            // A dump must say that the type has the order of the bytes, if its database has another one.
+            _ if family.element.is_collatable() && !has_bytewise_default => C_OID,
+            _ => family.element.facts().collation,
+        };
         rows.push([
             ("rngtypid", Datum::Oid(family.range.oid())),
             ("rngsubtype", Datum::Oid(family.element.oid())),
             ("rngmultitypid", Datum::Oid(family.multirange.oid())),
-            ("rngcollation", Datum::Oid(family.element.facts().collation)),
+            ("rngcollation", Datum::Oid(collation)),
             ("rngsubopc", Datum::Oid(super::types::operator_class(family.element))),
         ]);
     }

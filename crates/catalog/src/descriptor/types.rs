@@ -2,6 +2,7 @@
 //! subtype of a range type.
 
 use datum::builtin::range::user::{RangeDefinition, TypeIdentity};
+use datum::collation::Collation;
 use datum::composite::{Field, ROW_TYPE_BIT};
 use datum::{ColumnType, Type};
 
@@ -25,6 +26,8 @@ pub enum TypeKind {
 pub struct RangeDescriptor {
     /// The type of the bounds: a built-in one.
     pub subtype: Type,
+    /// See [`RangeDefinition::collation`].
+    pub collation: Option<Collation>,
     /// Which of the two it is.
     pub is_multirange: bool,
     /// The OID of the other one.
@@ -37,7 +40,8 @@ impl RangeDescriptor {
     /// The type of its values. Without `partner`, the other type has only its OIDs.
     pub(crate) fn ty(&self, own: TypeIdentity, partner: Option<TypeIdentity>) -> Type {
         let partner = partner.unwrap_or_else(|| unnamed(self.partner, self.partner_array));
-        RangeDefinition { subtype: self.subtype, is_multirange: self.is_multirange, own, partner }.intern()
+        let RangeDescriptor { subtype, collation, is_multirange, .. } = *self;
+        RangeDefinition { subtype, collation, is_multirange, own, partner }.intern()
     }
 }
 
@@ -101,7 +105,7 @@ impl TypeKind {
             TypeKind::Enum => Vec::new(),
             TypeKind::Composite(composite) => composite.fields.iter().map(|field| field.ty).collect(),
             TypeKind::Domain(domain) => vec![domain.base],
-            TypeKind::Range(range) => vec![range.subtype.into()],
+            TypeKind::Range(range) => vec![ColumnType::plain(range.subtype).collated(range.collation)],
         }
     }
 }

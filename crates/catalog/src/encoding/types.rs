@@ -4,6 +4,7 @@ use datum::builtin::range::user::{RangeDefinition, can_be_subtype};
 use datum::composite::{CompositeDefinition, Field};
 use datum::{Result, Type};
 
+use super::collation::COLLATED;
 use super::reader::Reader;
 use super::writer::Writer;
 use crate::corrupt;
@@ -64,6 +65,10 @@ impl Writer {
     }
 
     fn range(&mut self, range: &RangeDescriptor) {
+        if let Some(collation) = range.collation {
+            self.uint(u64::from(COLLATED));
+            self.collation(collation);
+        }
         self.uint(u64::from(range.subtype.oid()));
         self.flag(range.is_multirange);
         self.id(range.partner);
@@ -72,12 +77,13 @@ impl Writer {
 
     /// Writes a reference to a range type or to its array type, with the marker.
     pub fn range_type(&mut self, definition: &RangeDefinition, is_array: bool) {
-        let RangeDefinition { subtype, is_multirange, own, partner } = definition;
+        let RangeDefinition { subtype, collation, is_multirange, own, partner } = definition;
         let marker = if is_array { RANGE_ARRAY } else { RANGE };
         [marker, own.oid, own.array_oid].into_iter().for_each(|number| self.uint(u64::from(number)));
         let (partner, partner_array) = (DescriptorId(partner.oid), DescriptorId(partner.array_oid));
         self.range(&RangeDescriptor {
             subtype: *subtype,
+            collation: *collation,
             is_multirange: *is_multirange,
             partner,
             partner_array,
@@ -119,10 +125,14 @@ impl Reader<'_> {
     }
 
     fn range(&mut self) -> Result<RangeDescriptor> {
-        let oid = self.small()?;
+        let (collation, oid) = match self.small()? {
+            marker if marker == u32::from(COLLATED) => (Some(self.collation()?), self.small()?),
+            oid => (None, oid),
+        };
         let subtype = Type::from_oid(oid).filter(|ty| can_be_subtype(*ty));
         Ok(RangeDescriptor {
             subtype: subtype.ok_or_else(|| corrupt(format!("descriptor has unknown subtype {oid}")))?,
+            collation,
             is_multirange: self.flag()?,
             partner: self.id()?,
             partner_array: self.id()?,

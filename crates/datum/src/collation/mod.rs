@@ -5,6 +5,7 @@
 
 pub mod key;
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -98,6 +99,18 @@ impl PartialEq for Collation {
 }
 
 impl Eq for Collation {}
+
+impl PartialOrd for Collation {
+    fn partial_cmp(&self, other: &Collation) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for Collation {
+    fn cmp(&self, other: &Collation) -> Ordering {
+        self.oid().cmp(&other.oid())
+    }
+}
 
 impl Hash for Collation {
     fn hash<H: Hasher>(&self, state: &mut H) {

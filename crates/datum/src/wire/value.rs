@@ -8,6 +8,7 @@ use super::{Decoded, Wire, put_list, room, take_str};
 use crate::builtin::Builtin;
 use crate::builtin::range::user::{RangeDefinition, TypeIdentity};
 use crate::codec::{put_entry, take_body, take_varint};
+use crate::collation::{Collation, Rules};
 use crate::enums::{EnumDefinition, EnumLabel};
 use crate::error::sqlstate;
 use crate::value::Array;
@@ -21,6 +22,8 @@ const ENUM: u8 = 1;
 const ARRAY: u8 = 2;
 const COMPOSITE: u8 = 3;
 const RANGE: u8 = 4;
+/// A range type with a collation, which precedes its definition. There is none below cluster version 9.
+const COLLATED_RANGE: u8 = 5;
 
 impl Wire for Type {
     fn put(&self, out: &mut Vec<u8>) {
@@ -38,7 +41,13 @@ impl Wire for Type {
                 super::composite::put(found.definition(), out);
             }
             Type::Range(found) => {
-                out.push(RANGE);
+                match found.definition().collation {
+                    Some(collation) => {
+                        out.push(COLLATED_RANGE);
+                        (collation.oid(), collation.rules().tag().to_owned()).put(out);
+                    }
+                    None => out.push(RANGE),
+                }
                 found.definition().put(out);
             }
             scalar => {
@@ -59,6 +68,12 @@ pub(super) fn take_type(input: &mut &[u8], depth: usize) -> Decoded<Type> {
         ENUM => Ok(EnumDefinition::take(input)?.intern()),
         COMPOSITE => Ok(super::composite::take(input, depth)?.intern()),
         RANGE => Ok(RangeDefinition::take(input)?.intern()),
+        COLLATED_RANGE => {
+            let oid = u32::take(input)?;
+            let rules = Rules::from_tag(take_str(input)?).ok_or(DecodeError("unknown collation"))?;
+            let collation = Some(Collation::with_rules(oid, rules));
+            Ok(RangeDefinition { collation, ..RangeDefinition::take(input)? }.intern())
+        }
         ARRAY if input.first() == Some(&ARRAY) => Err(DecodeError("array of arrays")),
         ARRAY => match take_type(input, depth + 1)? {
             Type::Array(_) => Err(DecodeError("array of arrays")),
@@ -110,7 +125,13 @@ impl Wire for RangeDefinition {
             let (oid, array_oid, name) = Wire::take(input)?;
             Ok(TypeIdentity { oid, array_oid, name, shown: Wire::take(input)? })
         };
-        Ok(RangeDefinition { subtype, is_multirange, own: identity()?, partner: identity()? })
+        Ok(RangeDefinition {
+            subtype,
+            collation: None,
+            is_multirange,
+            own: identity()?,
+            partner: identity()?,
+        })
     }
 }
 

@@ -215,6 +215,10 @@ impl Graph<'_> {
                         parts == (own.subtype, own.is_multirange, own.partner),
                         "It has another subtype or partner.",
                     )
+                    .or_else(|| {
+                        let [was, is] = [old, own].map(|range| range.collation.map(|it| it.rules().tag()));
+                        unless(was == is, "It has another collation.")
+                    })
                 }
                 (TypeKind::Domain(old), TypeKind::Domain(own)) => {
                     let held: Vec<String> =

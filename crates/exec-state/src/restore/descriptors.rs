@@ -341,9 +341,16 @@ impl Mapper<'_> {
                     checks: self.checks(checks, home),
                 })
             }
-            TypeKind::Range(RangeDescriptor { subtype, is_multirange, partner, partner_array }) => {
+            TypeKind::Range(RangeDescriptor {
+                subtype,
+                collation,
+                is_multirange,
+                partner,
+                partner_array,
+            }) => {
                 let (partner, partner_array) = (ids.id(partner), ids.id(partner_array));
-                TypeKind::Range(RangeDescriptor { subtype, is_multirange, partner, partner_array })
+                let collation = collation.map(|collation| ids.collation(collation));
+                TypeKind::Range(RangeDescriptor { subtype, collation, is_multirange, partner, partner_array })
             }
         };
         let ([id, database, schema], owner) = (self.place(id, database, schema), self.owner(owner));

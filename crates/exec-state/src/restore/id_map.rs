@@ -166,10 +166,12 @@ impl IdMap {
                 .intern()
             }
             Type::Range(old) => {
-                let RangeDefinition { subtype, is_multirange, own, partner } = old.definition();
+                let RangeDefinition { subtype, collation, is_multirange, own, partner } = old.definition();
+                let collation = collation.map(|collation| self.collation(collation));
                 let (own, partner) =
                     (identity(own.oid, own.array_oid), identity(partner.oid, partner.array_oid));
-                RangeDefinition { subtype: *subtype, is_multirange: *is_multirange, own, partner }.intern()
+                RangeDefinition { subtype: *subtype, collation, is_multirange: *is_multirange, own, partner }
+                    .intern()
             }
             _ => return ty,
         };

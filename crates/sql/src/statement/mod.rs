@@ -130,6 +130,8 @@ pub enum Statement {
         multirange: NewName,
         /// The type of the bounds.
         subtype: datum::Type,
+        /// Their collation, unless it has the order of the bytes.
+        collation: Option<datum::collation::Collation>,
     },
     /// ALTER TYPE.
     AlterType {

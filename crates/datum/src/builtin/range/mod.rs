@@ -11,16 +11,25 @@
 //!
 //! The values of [`user`] types are always [`Order::Keyed`]. Their key begins with the OID of the subtype (4 bytes, big
 //! endian). They have a rest only if keys lose a part of the subtype's values.
+//!
+//! If such a type has a collation, its cuts have [collation keys](collation::key), and the rest has the texts. Its key
+//! begins with four zeros before the OID of the subtype, and the tag of the collation follows that OID.
 
 mod text;
 pub mod user;
 
+use base::encoding::{put_bytes, take_bytes};
+
 use super::{Builtin, Cast, Definition, Order, damaged, facts, keyed, split_keyed, take};
 use crate::answer::Answer;
 use crate::cast::CastContext;
+use crate::collation::{self, Rules};
 use crate::error::{Error, Result, out_of_range, sqlstate};
 use crate::types::TypeFacts;
 use crate::{Datum, Type, codec, datetime, key};
+
+/// Begins the key of a value whose type has a collation. No type has this OID.
+const COLLATED: [u8; 4] = [0; 4];
 
 /// A range type, its multirange type, and the type of their elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,12 +146,42 @@ pub fn is_multirange(ty: Type) -> bool {
 pub struct Shape {
     tag: Builtin,
     element: Type,
+    /// The order of its texts, unless that is the one of the bytes.
+    rules: Option<&'static Rules>,
 }
 
 impl Shape {
     pub fn built_in(tag: Builtin) -> Result<Shape> {
         let family = family(Type::Builtin(tag)).ok_or_else(|| Error::internal("a value is no range"))?;
-        Ok(Shape { tag, element: family.element })
+        Ok(Shape { tag, element: family.element, rules: None })
+    }
+
+    /// Reads the start of the key of a value of a [`user`] type.
+    fn take(tag: Builtin, input: &mut &[u8]) -> Option<Shape> {
+        let is_collated = input.starts_with(&COLLATED);
+        if is_collated {
+            *input = &input[COLLATED.len()..];
+        }
+        let element = Type::from_oid(u32::from_be_bytes(take(input).ok()?))?;
+        let rules = match is_collated {
+            true => Some(Rules::from_tag(std::str::from_utf8(&take_bytes(input).ok()?).ok()?)?),
+            false => None,
+        };
+        Some(Shape { tag, element, rules })
+    }
+
+    /// An element as the cuts have it.
+    pub fn compared(self, element: Datum) -> Result<Datum> {
+        match self.rules {
+            Some(rules) => collation::key::of(&element, self.element, rules),
+            None => Ok(element),
+        }
+    }
+
+    /// The element at a cut, if it is at one.
+    pub fn bound(self, cut: &Cut) -> Option<Datum> {
+        let value = cut.value()?;
+        Some(if self.rules.is_some() { collation::key::value(value, self.element) } else { value.clone() })
     }
 
     pub fn is_range(self) -> bool {
@@ -195,9 +234,11 @@ pub fn spans(value: &Datum) -> Result<Spans> {
 }
 
 /// The values of the lowest and the highest bound of a range or multirange, where it has them. `None` if it is empty.
+/// With a collation it counts as unbounded, because the bytes of an element do not tell on which side of a bound it is.
 pub fn bounds(value: &Datum) -> Result<Option<(Option<Datum>, Option<Datum>)>> {
     let all = spans(value)?;
-    Ok(all.lower().zip(all.upper()).map(|(lower, upper)| (lower.value().cloned(), upper.value().cloned())))
+    let bound = |cut: &Cut| cut.value().filter(|_| all.shape.rules.is_none()).cloned();
+    Ok(all.lower().zip(all.upper()).map(|(lower, upper)| (bound(lower), bound(upper))))
 }
 
 /// Two keys of the built-in range type `tag`. Between them lie the ranges that begin within `operand`: a range, a
@@ -221,7 +262,7 @@ pub fn keys_within(tag: Builtin, operand: &Datum, is_element: bool) -> Result<Op
 }
 
 impl Cut {
-    pub fn value(&self) -> Option<&Datum> {
+    fn value(&self) -> Option<&Datum> {
         if let Cut::At(value, _) = self { Some(value) } else { None }
     }
 
@@ -246,6 +287,8 @@ impl Cut {
 impl Span {
     /// The span between two bounds, each with whether it is inclusive. NULL is no bound. `None` if it is empty.
     pub fn new(shape: Shape, lower: (Datum, bool), upper: (Datum, bool)) -> Result<Option<Span>> {
+        let lower = (shape.compared(lower.0)?, lower.1);
+        let upper = (shape.compared(upper.0)?, upper.1);
         if !lower.0.is_null() && !upper.0.is_null() && lower.0 > upper.0 {
             return Err(data_exception("range lower bound must be less than or equal to range upper bound"));
         }
@@ -294,10 +337,14 @@ impl Spans {
     }
 
     fn bytes(&self) -> Result<Vec<u8>> {
-        let Shape { tag, element } = self.shape;
-        let has_rest = !key::is_lossless(element);
+        let Shape { tag, element, rules } = self.shape;
+        let has_rest = rules.is_some() || !key::is_lossless(element);
         let (mut out, mut rest) = (Vec::new(), Vec::new());
-        if tag.is_shared() {
+        if let Some(rules) = rules {
+            out.extend(COLLATED);
+            out.extend(element.oid().to_be_bytes());
+            put_bytes(&mut out, rules.tag().as_bytes());
+        } else if tag.is_shared() {
             out.extend(element.oid().to_be_bytes());
         }
         for cut in self.list.iter().flat_map(|span| [&span.lower, &span.upper]) {
@@ -307,8 +354,8 @@ impl Spans {
                     out.push(1);
                     key::encode(value, false, false, &mut out)?;
                     out.push((*after).into());
-                    if has_rest {
-                        codec::put_datum(&mut rest, value);
+                    if has_rest && let Some(bound) = self.shape.bound(cut) {
+                        codec::put_datum(&mut rest, &bound);
                     }
                 }
                 Cut::Last => out.push(2),
@@ -321,19 +368,22 @@ impl Spans {
         let (mut input, mut rest) =
             if tag.definition().order == Order::Keyed { split_keyed(bytes)? } else { (bytes, &[][..]) };
         let shape = if tag.is_shared() {
-            let oid = take(&mut input).ok().map(u32::from_be_bytes);
-            Shape { tag, element: oid.and_then(Type::from_oid).ok_or_else(damaged)? }
+            Shape::take(tag, &mut input).ok_or_else(damaged)?
         } else {
             Shape::built_in(tag)?
         };
+        let in_key =
+            if shape.rules.is_some() { collation::key::type_for(shape.element) } else { shape.element };
         let mut cut = |input: &mut &[u8]| match input.split_off_first() {
             Some(0) => Ok(Cut::First),
             Some(1) => {
-                let mut value = key::decode(input, shape.element, false, false)?;
+                let mut value = key::decode(input, in_key, false, false)?;
                 if !rest.is_empty() {
                     value = codec::take_datum(&mut rest, shape.element)?;
+                } else if let Some(rules) = shape.rules {
+                    value = collation::key::from_index(value, shape.element, rules);
                 }
-                Ok(Cut::At(value, *input.split_off_first().ok_or_else(damaged)? != 0))
+                Ok(Cut::At(shape.compared(value)?, *input.split_off_first().ok_or_else(damaged)? != 0))
             }
             Some(2) => Ok(Cut::Last),
             _ => Err(damaged()),

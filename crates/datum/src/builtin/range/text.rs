@@ -110,7 +110,11 @@ fn parse_range(text: &str, shape: Shape, settings: &FormatSettings) -> Result<Op
 /// Appends the text of a value.
 pub(super) fn write(value: &Spans, settings: &FormatSettings, out: &mut Vec<u8>) -> Result<()> {
     let shown = |cut: &Cut| {
-        cut.value().map(|bound| quoted(to_string(bound, value.shape.element, settings))).unwrap_or_default()
+        value
+            .shape
+            .bound(cut)
+            .map(|bound| quoted(to_string(&bound, value.shape.element, settings)))
+            .unwrap_or_default()
     };
     let ranges = value.list.iter().map(|span| {
         let open = if matches!(span.lower, Cut::At(_, false)) { '[' } else { '(' };
@@ -187,9 +191,9 @@ pub(super) fn send(value: &Spans, out: &mut Vec<u8>) -> Result<()> {
             _ => NO_UPPER,
         };
         let mut range = vec![lower | upper];
-        for bound in [&span.lower, &span.upper].into_iter().filter_map(Cut::value) {
+        for bound in [&span.lower, &span.upper].into_iter().filter_map(|cut| value.shape.bound(cut)) {
             let mut bytes = Vec::new();
-            to_binary(bound, value.shape.element, &mut bytes)?;
+            to_binary(&bound, value.shape.element, &mut bytes)?;
             put_sized(&bytes, &mut range);
         }
         if value.shape.is_range() { out.append(&mut range) } else { put_sized(&range, out) }

@@ -12,6 +12,7 @@ use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 use super::{Shape, text};
 use crate::answer::Answer;
 use crate::builtin::Builtin;
+use crate::collation::Collation;
 use crate::error::Result;
 use crate::settings::FormatSettings;
 use crate::types::TypeFacts;
@@ -35,6 +36,8 @@ pub struct TypeIdentity {
 pub struct RangeDefinition {
     /// The type of the bounds. [`can_be_subtype`] is true for it.
     pub subtype: Type,
+    /// The order of the bounds, if they are texts and do not have the order of their bytes.
+    pub collation: Option<Collation>,
     /// Which of the two it is.
     pub is_multirange: bool,
     /// This type.
@@ -79,8 +82,9 @@ impl RangeType {
     /// The type of [`RangeDefinition::partner`].
     pub fn partner(&self) -> Type {
         *self.partner.get_or_init(|| {
-            let RangeDefinition { subtype, is_multirange, own, partner } = self.definition.clone();
-            RangeDefinition { subtype, is_multirange: !is_multirange, own: partner, partner: own }.intern()
+            let RangeDefinition { subtype, collation, is_multirange, own, partner } = self.definition.clone();
+            RangeDefinition { subtype, collation, is_multirange: !is_multirange, own: partner, partner: own }
+                .intern()
         })
     }
 
@@ -90,7 +94,8 @@ impl RangeType {
     }
 
     pub fn shape(&self) -> Shape {
-        Shape { tag: self.tag(), element: self.definition.subtype }
+        let rules = self.definition.collation.map(Collation::rules);
+        Shape { tag: self.tag(), element: self.definition.subtype, rules }
     }
 
     /// Reads the text format.
@@ -160,7 +165,7 @@ mod tests {
         let identity =
             |oid, name: &str| TypeIdentity { oid, array_oid: oid + 1, name: name.into(), shown: name.into() };
         let (own, partner) = (identity(71_000, "r"), identity(71_002, "m"));
-        let ty = RangeDefinition { subtype, is_multirange: false, own, partner }.intern();
+        let ty = RangeDefinition { subtype, collation: None, is_multirange: false, own, partner }.intern();
         (ty, super::super::family(ty).expect("is a range").multirange)
     }
 

@@ -10,8 +10,8 @@ use crate::expr::EvalContext;
 use crate::functions::{arity, scalars};
 
 scalars! {
-    range_lower(a: spans) => a.lower().and_then(Cut::value).cloned();
-    range_upper(a: spans) => a.upper().and_then(Cut::value).cloned();
+    range_lower(a: spans) => a.lower().and_then(|cut| a.shape.bound(cut));
+    range_upper(a: spans) => a.upper().and_then(|cut| a.shape.bound(cut));
     range_empty(a: spans) => a.list.is_empty();
     range_lower_inc(a: spans) => matches!(a.lower(), Some(Cut::At(_, false)));
     range_upper_inc(a: spans) => matches!(a.upper(), Some(Cut::At(_, true)));
@@ -110,9 +110,9 @@ pub(super) fn make(shape: Shape, args: &[Datum]) -> Result<Datum> {
     Spans::new(shape, span.into_iter().collect()).answer()
 }
 
-fn has(a: &Spans, value: &Datum) -> bool {
-    let before = Cut::At(value.clone(), false);
-    a.list.iter().any(|span| span.lower <= before && before < span.upper)
+fn has(a: &Spans, value: &Datum) -> Result<bool> {
+    let before = Cut::At(a.shape.compared(value.clone())?, false);
+    Ok(a.list.iter().any(|span| span.lower <= before && before < span.upper))
 }
 
 /// False if one of the values is empty.

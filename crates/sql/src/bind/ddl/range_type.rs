@@ -32,9 +32,12 @@ impl Binder<'_> {
             return Err(Error::unsupported(format!("a range of type {shown}"))
                 .hint("Use a built-in type as the subtype."));
         }
-        if let Some(collation) = &options.collation {
-            self.with_collation(declared, collation)?;
-        }
+        let collated = match &options.collation {
+            Some(collation) => self.with_collation(declared, collation)?,
+            None => declared,
+        };
+        let collation =
+            collated.collation_in(self.catalog.default_collation()).filter(|own| !own.is_bytewise());
         // The function only helps to build GiST indexes. So it must exist, but it is not stored.
         if let Some(diff) = &options.subtype_diff
             && self.routines_named(diff)?.is_empty()
@@ -52,7 +55,7 @@ impl Binder<'_> {
                 "a range type and a multirange type of which only one is temporary",
             ));
         }
-        Ok(Statement::CreateRange { name, multirange, subtype })
+        Ok(Statement::CreateRange { name, multirange, subtype, collation })
     }
 }
 
