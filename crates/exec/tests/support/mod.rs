@@ -417,7 +417,7 @@ impl Sink for Shown {
     fn complete(&mut self, completion: &Completion) {
         let rows = self.finish_rows();
         if let Completion::Done(tag) = completion {
-            let select = tag.starts_with("SELECT") || tag.starts_with("SHOW") || tag.starts_with("FETCH");
+            let select = ["SELECT", "SHOW", "FETCH", "CALL"].iter().any(|word| tag.starts_with(word));
             let explain = tag.starts_with("EXPLAIN");
             // The output of COPY TO STDOUT has no command tag.
             let copied = std::mem::take(&mut self.copied_out);

@@ -233,6 +233,10 @@ impl Binder<'_> {
             {
                 return Ok(Expr::Const(Datum::Oid(oid), Type::RegType));
             }
+            // A literal without a type has no collation.
+            if let ("pg_collation_for", [(Expr::Const(_, Type::Unknown), _)]) = (name, args.as_slice()) {
+                return Ok(null_of(Type::Text));
+            }
             let exists = !function::functions(name).is_empty();
             if exists {
                 if call.star {

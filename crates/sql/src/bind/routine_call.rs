@@ -219,7 +219,9 @@ impl Binder<'_> {
             params.push(ty.ok_or_else(|| Error::new(sqlstate::INDETERMINATE_DATATYPE, unknown))?);
         }
         let (routine, columns) = (applied.routine.clone(), applied.columns.clone());
-        Ok(Call { routine, args: applied.arguments(), columns, params })
+        let mut args = applied.arguments();
+        self.collate_call(&mut args)?;
+        Ok(Call { routine, args, columns, params })
     }
 
     fn choose_routine(&mut self, call: &FunctionCall, kind: RoutineKind, pos: Pos) -> Result<Option<Callee>> {

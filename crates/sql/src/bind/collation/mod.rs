@@ -260,6 +260,17 @@ impl Binder<'_> {
         Ok(if same_expr(&lowered, &bound) { bound } else { calls::with_written(lowered, bound) })
     }
 
+    /// Applies the collations within the arguments of CALL, and gives the procedure their collation.
+    pub(super) fn collate_call(&self, args: &mut [Expr]) -> Result<()> {
+        if !self.uses_collations() {
+            return Ok(());
+        }
+        let (mut cols, mut ctes) = (Vec::new(), Vec::new());
+        let mut lowering = Lowering::new(self.catalog, &mut cols, &mut ctes);
+        let mut inputs = args.iter_mut().map(|arg| lowering.lower(arg)).collect::<Result<Vec<_>>>()?;
+        lowering.pass_collation(sql_eval::routine::NAME, args, &mut inputs)
+    }
+
     /// The collation of a key over a row of these types, unless it is [`Collation::of_type`]. 42P22 if it has none.
     pub(super) fn own_collation(
         &self,

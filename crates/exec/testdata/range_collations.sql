@@ -1,0 +1,32 @@
+-- A range of text follows the collation of its type.
+CREATE TYPE surnames AS RANGE (subtype = text, collation = "en-x-icu");
+CREATE TYPE bytewise AS RANGE (subtype = text);
+SELECT surnames('a', 'n') @> 'Meier'::text, bytewise('a', 'n') @> 'Meier'::text, 'Zorn'::text <@ surnames('a', 'n');
+SELECT r, lower(r), upper(r), r * '[B,c)', r + '[C,z]', r - '[b,)', r && '[b,b]', r < '[B,)' FROM (SELECT '[a,D)'::surnames) s (r);
+SELECT surnames('B', 'a');
+SELECT surnames_multirange('[a,B)', '[X,z]', '[B,c)'), '{[a,c)}'::surnames_multirange @> 'B'::text;
+SELECT t.typname, c.collname FROM pg_range r JOIN pg_type t ON t.oid = rngtypid JOIN pg_collation c ON c.oid = rngcollation ORDER BY 1;
+CREATE TABLE desk (id int PRIMARY KEY, serves surnames UNIQUE, EXCLUDE USING gist (serves WITH &&));
+INSERT INTO desk VALUES (1, '[a,H)'), (2, '[H,p)'), (3, '[p,)');
+INSERT INTO desk VALUES (4, '[B,c)') ON CONFLICT DO NOTHING RETURNING id;
+SELECT * FROM desk ORDER BY serves DESC;
+SELECT id FROM desk WHERE serves @> 'Meier'::text;
+SELECT range_agg(serves) FROM desk;
+CREATE TABLE shelf (holds surnames);
+CREATE INDEX ON shelf USING gist (holds);
+INSERT INTO shelf SELECT serves FROM desk;
+SET enable_seqscan = off;
+SELECT * FROM shelf WHERE holds @> 'Bach'::text;
+SELECT * FROM shelf WHERE holds && '[i,J]';
+RESET enable_seqscan;
+CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+CREATE TYPE letters AS RANGE (subtype = text, collation = caseless);
+SELECT letters('A', 'c', '[]') @> 'C'::text, letters('A', 'c') = letters('a', 'C'), letters('A', 'c'), isempty(letters('a', 'A'));
+DROP COLLATION caseless;
+DROP TYPE letters;
+DROP COLLATION caseless;
+-- The arguments of a procedure have collations too.
+CREATE PROCEDURE ordered(a text, b text, given bool, INOUT result text) LANGUAGE plpgsql AS $$ BEGIN result := (a < b) || ' ' || given; END $$;
+CALL ordered('a' COLLATE "en-x-icu", 'B', 'a' < 'B' COLLATE "en-x-icu", NULL);
+CALL ordered('a', 'B', 'a' < 'B', NULL);
+SELECT collation for ('a'), collation for ('a'::text);
