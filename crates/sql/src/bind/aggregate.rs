@@ -233,6 +233,7 @@ impl Binder<'_> {
                 }
             }
         }
+        self.refuse_json_cast(function.name, &bound)?;
         let filter = self.aggregate_filter(call)?;
         let ty = result_type(function.ret, function.args, &wanted);
         Ok(Some(AggregateCall { function, args: bound, distinct: call.distinct, filter, order_by, ty }))

@@ -122,6 +122,7 @@ impl Binder<'_> {
                     out.push(self.coerce(expr, at, *ty)?);
                 }
                 self.add_search_definitions(function, &mut out)?;
+                self.refuse_json_cast(function.name, &out)?;
                 let ty = result_type(function.ret, function.args, &wanted);
                 Ok(Some(self.ignoring_padding(self.with_semantics(Expr::Call { function, args: out, ty }))))
             }

@@ -518,6 +518,7 @@ impl Binder<'_> {
         if let Some(cast) = self.user_cast(from, to.ty, how) {
             return self.apply_user_cast(&cast, expr, to, how).map(Some);
         }
+        self.refuse_element_cast(from, to.ty, how)?;
         if !can_coerce(from, to.ty, how) {
             // Array constants with unknown elements have been resolved before.
             return Ok(None);

@@ -1,12 +1,13 @@
 //! The casts that users have created. Each becomes a call of its function, or two casts through text.
 //!
 //! Checks, defaults and indexes store that result, and are bound without users' casts. So a new cast cannot change them.
+//! Where a cast cannot be applied, a statement is refused. A stored definition is not: it may be older than the cast.
 
 use std::sync::Arc;
 
 use catalog::{Auxiliary, AuxiliaryDescriptor, AuxiliaryKind, CatalogView, DescriptorId};
 use datum::builtin::Builtin;
-use datum::{ColumnType, Datum, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::{Expr, function};
 
 use super::Binder;
@@ -59,6 +60,59 @@ impl Binder<'_> {
         let target = |from: Type, to: Type| self.user_cast(from, to, Coercion::Implicit).map(|_| to);
         common(&[a, b])
             .or_else(|| target(b, a).or_else(|| target(a, b)).filter(|_| a.category() == b.category()))
+    }
+
+    /// Returns 0A000 for a cast of an array if a user's cast would have to convert its elements.
+    pub(super) fn refuse_element_cast(&self, from: Type, to: Type, how: Coercion) -> Result<()> {
+        match (from, to) {
+            (Type::Array(source), Type::Array(target))
+                if self.own_definition().is_none() && self.user_cast(*source, *target, how).is_some() =>
+            {
+                Err(Error::unsupported(format!("a user's cast for the elements of {from}"))
+                    .hint("Cast each element: ARRAY(SELECT CAST(x AS type) FROM unnest(array) x)."))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns 0A000 if this built-in function makes JSON of a value for which PostgreSQL would call a user's cast.
+    pub(super) fn refuse_json_cast(&self, function: &str, args: &[Expr]) -> Result<()> {
+        let makes_json = function.ends_with("to_json")
+            || function == "to_jsonb"
+            || function.starts_with("json") && (function.contains("_build_") || function.contains("_agg"));
+        if !makes_json
+            || self.own_definition().is_some()
+            || self.catalog.auxiliaries(AuxiliaryKind::Cast, None).is_empty()
+        {
+            return Ok(());
+        }
+        let mut types = Vec::new();
+        let mut values: Vec<&Expr> = args.iter().collect();
+        while let Some(value) = values.pop() {
+            match value {
+                Expr::Row(fields, _) => values.extend(fields),
+                other => match self.fields_of(other) {
+                    Some(fields) => types.extend(fields.iter().map(|(_, ty)| *ty)),
+                    None => types.push(other.ty()),
+                },
+            }
+        }
+        let has_cast = |ty: Type| {
+            self.user_cast(ty, Type::Json, Coercion::Explicit).is_some_and(|it| it.function().is_some())
+        };
+        while let Some(ty) = types.pop() {
+            match ty.innermost() {
+                Type::Composite(row) => types.extend(row.fields().iter().map(|field| field.ty.ty)),
+                own @ (Type::Enum(_) | Type::Range(_)) if has_cast(own) => {
+                    return Err(Error::unsupported(format!(
+                        "a user's cast from {own} to json in {function}"
+                    ))
+                    .hint("Cast the value to json first."));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Applies a result of [`Binder::user_cast`].
