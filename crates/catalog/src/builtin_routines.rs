@@ -1,6 +1,6 @@
 //! Built-in functions that run statements. They are written in PL/pgSQL, and are not stored.
 //!
-//! They run with the rights of their caller. A user's function of the same name hides them.
+//! They run with the rights of their caller.
 
 use std::sync::{Arc, LazyLock};
 

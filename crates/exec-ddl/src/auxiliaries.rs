@@ -128,9 +128,14 @@ impl Ddl<'_> {
     }
 
     fn require_free(&self, object: &AuxiliaryDescriptor) -> Result<()> {
-        if self.catalog().auxiliary_like(object).is_none() {
+        let is_member = self.is_installed_in(sql::extension_with_auxiliary(object), object.schema);
+        if !is_member && self.catalog().auxiliary_like(object).is_none() {
             return Ok(());
         }
+        Err(self.auxiliary_exists(object))
+    }
+
+    pub(super) fn auxiliary_exists(&self, object: &AuxiliaryDescriptor) -> Error {
         let (code, what) = match (object.kind(), object.types()) {
             (AuxiliaryKind::Operator, _) => {
                 (sqlstate::DUPLICATE_FUNCTION, format!("operator {}", object.name))
@@ -142,8 +147,8 @@ impl Ddl<'_> {
         };
         let is_moved = object.id.0 != 0 && object.kind() == AuxiliaryKind::Statistics;
         match object.schema.filter(|_| is_moved) {
-            Some(schema) => Err(self.exists_in_schema(code, &what, schema)),
-            None => Err(Error::new(code, what + " already exists")),
+            Some(schema) => self.exists_in_schema(code, &what, schema),
+            None => Error::new(code, what + " already exists"),
         }
     }
 

@@ -141,8 +141,30 @@ impl Ddl<'_> {
         Ok(schema.id)
     }
 
-    /// The type of an extension shares its namespace with other types and with relations.
-    fn check_type_is_free(&self, extension: &str, schema: DescriptorId) -> Result<()> {
+    /// Whether the database has this extension in this schema.
+    pub(super) fn is_installed_in(
+        &self,
+        extension: Option<&Extension>,
+        schema: Option<DescriptorId>,
+    ) -> bool {
+        let found = extension.and_then(|extension| self.catalog().extension(self.database(), extension.name));
+        found.is_some_and(|found| Some(found.schema) == schema)
+    }
+
+    /// Checks that a schema has no object in the place of a member of an extension.
+    fn check_members_are_free(&self, extension: &str, schema: DescriptorId) -> Result<()> {
+        let is_it = |found: Option<&Extension>| found.is_some_and(|found| found.name == extension);
+        for routine in self.catalog().routines(self.database()) {
+            if routine.schema == schema && is_it(sql::extension_with_routine(&routine)) {
+                return Err(super::routines::routine_exists(&routine.name));
+            }
+        }
+        for object in self.catalog().all_auxiliaries(self.database()) {
+            if object.schema == Some(schema) && is_it(sql::extension_with_auxiliary(&object)) {
+                return Err(self.auxiliary_exists(&object));
+            }
+        }
+        // A type shares its namespace with other types and with relations.
         for name in available(extension)?.types().map(|ty| ty.facts().name) {
             let catalog = self.catalog();
             let mut schemas = catalog
@@ -177,7 +199,7 @@ impl Ddl<'_> {
             };
             return Err(denied(format!("permission denied to create extension \"{name}\"")).hint(hint));
         }
-        self.check_type_is_free(name, schema)?;
+        self.check_members_are_free(name, schema)?;
         let (id, database, owner) = (self.next_id().await?, self.database(), self.user());
         let created = ExtensionDescriptor { id, database, schema, name: name.to_owned(), owner };
         self.put(id, Descriptor::Extension(Arc::new(created)))?;
@@ -190,7 +212,7 @@ impl Ddl<'_> {
         if schema == old.schema {
             return Ok(());
         }
-        self.check_type_is_free(name, schema)?;
+        self.check_members_are_free(name, schema)?;
         let new_home = self.catalog().schema_by_id(schema).map_or("", |schema| &schema.name);
         let change = sql::Renaming::Home { id: old.id, schema: new_home };
         let views = self.rename_in_views(self.views_over(old.id), change)?;

@@ -15,6 +15,11 @@ fn invalid(message: impl Into<String>) -> Error {
     Error::new("42P13", message)
 }
 
+pub(super) fn routine_exists(name: &str) -> Error {
+    let message = format!("function \"{name}\" already exists with same argument types");
+    Error::new(sqlstate::DUPLICATE_FUNCTION, message)
+}
+
 impl Ddl<'_> {
     pub(super) async fn create_routine(&mut self, create: &CreateRoutine) -> Result<()> {
         for notice in &create.notices {
@@ -23,12 +28,10 @@ impl Ddl<'_> {
         let schema = self.schema_for(&create.name).await?;
         let mut routine = RoutineDescriptor { database: self.database(), schema, ..create.routine.clone() };
         let old = self.same_signature(&routine);
+        if (old.is_some() && !create.or_replace) || self.has_routine_of_extension(&routine) {
+            return Err(routine_exists(&routine.name));
+        }
         match &old {
-            Some(_) if !create.or_replace => {
-                let message =
-                    format!("function \"{}\" already exists with same argument types", routine.name);
-                return Err(Error::new(sqlstate::DUPLICATE_FUNCTION, message));
-            }
             Some(old) => {
                 self.rights().require_owner(old.id)?;
                 check_replacement(old, &routine)?;
@@ -72,7 +75,7 @@ impl Ddl<'_> {
         if !matches!(change, NameChange::Rename(_)) && new.schema == old.schema {
             return self.put(new.id, Descriptor::Routine(Arc::new(new)));
         }
-        if self.same_signature(&new).is_some() {
+        if self.same_signature(&new).is_some() || self.has_routine_of_extension(&new) {
             let types: Vec<String> = new.inputs().map(|param| param.ty.to_string()).collect();
             let what = format!("function {}({})", new.name, types.join(", "));
             return Err(self.exists_in_schema(sqlstate::DUPLICATE_FUNCTION, &what, new.schema));
@@ -86,6 +89,11 @@ impl Ddl<'_> {
     fn same_signature(&self, routine: &RoutineDescriptor) -> Option<Arc<RoutineDescriptor>> {
         let named = self.catalog().routines_named(routine.schema, &routine.name);
         named.into_iter().find(|other| other.database == routine.database && other.has_inputs_of(routine))
+    }
+
+    /// Whether an extension in the routine's schema has a function with its name and input types.
+    fn has_routine_of_extension(&self, routine: &RoutineDescriptor) -> bool {
+        self.is_installed_in(sql::extension_with_routine(routine), Some(routine.schema))
     }
 
     /// Checks the options that `old` does not have, and writes the descriptor.

@@ -44,6 +44,7 @@ use sql_parser::{stack, to_characters};
 pub use crate::bind::collation::{fits_parent, key_collation, stored_collation_name, yields_to_parent};
 pub use crate::bind::ctid::KEY_OF_ROW;
 pub use crate::bind::current_of::{CURRENT_OF, CURSOR_KEY_CALL};
+pub use crate::bind::duplicates::{check_duplicate_call, extension_with_auxiliary, extension_with_routine};
 pub use crate::bind::exactly_once::{COMMIT_STATUS, EXACTLY_ONCE_FUNCTIONS};
 pub use crate::bind::exclusion_operator;
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};

@@ -168,6 +168,7 @@ pub(crate) fn invocation(
     };
     let routine = find(session, DescriptorId(*id))?;
     session.rights.require_routine(&routine)?;
+    sql::check_duplicate_call(&routine, &session.catalog)?;
     if routine.returns.is_trigger() {
         let message = "trigger functions can only be called as triggers";
         return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));

@@ -72,14 +72,8 @@ impl Binder<'_> {
         }
     }
 
-    /// `None` if there is no function of that name.
-    pub(super) fn scalar_call(
-        &mut self,
-        name: &str,
-        args: Vec<(Expr, Pos)>,
-        variadic: bool,
-        pos: Pos,
-    ) -> Result<Option<Expr>> {
+    /// The built-in functions of a name that return one value.
+    pub(super) fn scalar_functions(&self, name: &str) -> Result<&'static [Function]> {
         let mut all = function::functions(name);
         if all.is_empty() {
             all = crate::bind::system_time::functions(name);
@@ -96,7 +90,18 @@ impl Binder<'_> {
         if all.is_empty() {
             all = self.pin_functions(name)?;
         }
+        Ok(all)
+    }
 
+    /// `None` if there is no function of that name.
+    pub(super) fn scalar_call(
+        &mut self,
+        name: &str,
+        args: Vec<(Expr, Pos)>,
+        variadic: bool,
+        pos: Pos,
+    ) -> Result<Option<Expr>> {
+        let all = self.scalar_functions(name)?;
         if all.is_empty() || sql_eval::sql_json::is_internal(name) {
             return Ok(None);
         }

@@ -28,6 +28,7 @@ mod definition;
 mod definition_literals;
 mod dml;
 mod domain_overloads;
+pub(crate) mod duplicates;
 mod errors;
 pub(crate) mod exactly_once;
 mod explain;

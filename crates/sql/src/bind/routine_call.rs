@@ -230,13 +230,16 @@ impl Binder<'_> {
             Some(id) => self.catalog.routine_by_id(id).into_iter().collect(),
             None => self.routines_named(&call.name)?,
         };
-        if routines.is_empty()
+        if (routines.is_empty() || (stored.is_none() && self.own_definition().is_none()))
             && let Some((name, schema)) = call.name.split_last()
             && schema.last().is_none_or(|schema| schema.text == "pg_catalog")
             && let Some(built_in) = catalog::builtin_routines::named(&name.text)
         {
             self.note_built_in(built_in.id.0, &built_in.name);
-            routines.push(built_in.clone());
+            let path = self.search_path();
+            let place = |schema: DescriptorId| path.iter().position(|other| other.id == schema);
+            let earlier = routines.partition_point(|it| place(it.schema) < place(system::PG_CATALOG));
+            routines.insert(earlier, built_in.clone());
         }
         if routines.is_empty() && kind == RoutineKind::Function {
             return Ok(None);
@@ -250,6 +253,13 @@ impl Binder<'_> {
         // A stored call has the array of a VARIADIC parameter.
         let as_stored = stored.map(|_| FunctionCall { variadic: true, ..call.clone() });
         let mut overloads = overloads(&routines, as_stored.as_ref().unwrap_or(call), &types);
+        if stored.is_none() && kind == RoutineKind::Function && call.args.iter().all(|it| it.name.is_none()) {
+            let count = overloads.len();
+            overloads.retain(|overload| !self.yields_to_member(overload));
+            if overloads.is_empty() && count > 0 {
+                return Ok(None);
+            }
+        }
         let params: Vec<_> = overloads.iter().map(Overload::arg_types).collect();
         let own = params.iter().enumerate().map(|(index, args)| Candidate { args, variadic: false, index });
         let own: Vec<Candidate<'_>> = own.collect();
@@ -319,8 +329,12 @@ impl Binder<'_> {
         let has_own = !matches!(self.choose(own, &types, false), Choice::None);
         let competes =
             |oid: u32| self.sees_function(oid) && !(has_own && sql_eval::recent::yields_to_routines(oid));
-        let scalars =
-            function::functions(name).iter().filter(|f| competes(f.oid)).map(|f| (f.args, f.variadic));
+        // Up to 0.5.0 only those of the registry competed, and a stored definition keeps its meaning.
+        let scalars = match self.own_definition() {
+            Some(_) => function::functions(name),
+            None => self.scalar_functions(name).unwrap_or_default(),
+        };
+        let scalars = scalars.iter().filter(|f| competes(f.oid)).map(|f| (f.args, f.variadic));
         let sets = set_functions(name).iter().filter(|f| competes(f.oid)).map(|f| (f.args, f.variadic));
         let built_in =
             scalars.chain(sets).map(|(args, variadic)| Candidate { args, variadic, index: usize::MAX });
@@ -337,11 +351,10 @@ impl Binder<'_> {
                 all.push(*candidate);
                 continue;
             }
-            if place(overload.routine.schema) < place(system::PG_CATALOG)
-                || self
-                    .member_schema(name, candidate.args)
-                    .is_some_and(|own| place(overload.routine.schema) <= place(own))
-            {
+            // Only a stored definition still has a routine in the schema of a member like it.
+            let home = self.member_schema(name, candidate.args).unwrap_or(system::PG_CATALOG);
+            let is_beside_member = home != system::PG_CATALOG && overload.routine.schema == home;
+            if is_beside_member || place(overload.routine.schema) < place(home) {
                 built_in.retain(|other| other.args != candidate.args);
             }
             all.extend(built_in.iter().all(|other| other.args != candidate.args).then_some(*candidate));

@@ -19,6 +19,7 @@ use super::Binder;
 use super::coerce::{Candidate, Choice, choose};
 use super::ddl::{full, invalid_definition};
 use super::domain_overloads::has_domain;
+use super::duplicates::duplicated_extension;
 use super::errors::no_function;
 use super::from::without_position;
 use super::routine_call::{stored_routine_name, written_signature};
@@ -228,6 +229,9 @@ impl Binder<'_> {
     ) -> Result<Option<Expr>> {
         let mut routines = self.routines_named(&call.name)?;
         routines.retain(|routine| routine.aggregate.is_some() && routine.params.len() == call.args.len());
+        if self.own_definition().is_none() {
+            routines.retain(|routine| duplicated_extension(routine, self.catalog).is_none());
+        }
         let Some(last) = call.name.last().filter(|_| !routines.is_empty()) else { return Ok(None) };
         if is_built_in {
             let built_in =

@@ -15,6 +15,7 @@ use sql_eval::function::{self, ArgType};
 use super::Binder;
 use super::coerce::{Candidate, Choice};
 use super::domain_overloads::{has_domain, with_domain};
+use super::duplicates::extension_with_auxiliary;
 use super::routine_overloads::PolymorphicTypes;
 use super::scope::PendingSubquery;
 use crate::deparse::quote_identifier;
@@ -211,7 +212,11 @@ impl Binder<'_> {
                 Some(earlier) => earlier.types() == own[index].types(),
                 None => other.args == args && !has_domain(own[index].types()),
             };
-            if place(own[index].schema) < place(Some(system::PG_CATALOG)) {
+            let extension =
+                extension_with_auxiliary(own[index]).and_then(|it| self.catalog.extension(it.name));
+            let of_member = extension.and_then(|it| place(Some(it.schema)));
+            let of_own = place(own[index].schema);
+            if of_own < place(Some(system::PG_CATALOG)) && (of_member.is_none() || of_own < of_member) {
                 all.retain(|other| other.index != BUILT_IN || !is_same(other));
             }
             if !all.iter().any(is_same) {

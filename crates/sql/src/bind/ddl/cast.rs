@@ -28,8 +28,10 @@ impl Binder<'_> {
         if types[0].oid() == types[1].oid() {
             return Err(invalid("source data type and target data type are the same"));
         }
-        let is_listed =
-            source.element().is_none() && cast::find(source, target).is_some_and(|it| !it.through_text);
+        // Other casts of arrays only follow from those of their elements.
+        let may_be_listed = source.element().is_none()
+            || (target.element().is_none() && datum::extensions::of_member(target.oid()).is_some());
+        let is_listed = may_be_listed && cast::find(source, target).is_some_and(|it| !it.through_text);
         if is_listed && notices.is_empty() {
             let message = format!("cast from type {source} to type {target} already exists");
             return Err(Error::new(sqlstate::DUPLICATE_OBJECT, message));

@@ -7,6 +7,7 @@ use sql_eval::function::{self, ArgType, Function, ReturnType};
 
 use super::{full, invalid_definition};
 use crate::bind::Binder;
+use crate::bind::duplicates::duplicated_extension;
 use crate::parse::ast::{AuxiliaryName, DefinitionOption, Name};
 
 impl Binder<'_> {
@@ -94,7 +95,8 @@ impl Binder<'_> {
     /// The OID and the result of the user's or built-in function that takes exactly these types.
     pub(super) fn function_taking(&self, name: &[Name], types: &[RoutineType]) -> Result<(u32, RoutineType)> {
         let (schema, last) = self.split_name(name)?;
-        let mut routines = self.routines_named(name)?.into_iter();
+        let routines = self.routines_named(name)?.into_iter();
+        let mut routines = routines.filter(|it| duplicated_extension(it, self.catalog).is_none());
         if let Some(routine) =
             routines.find(|it| it.inputs().map(|param| param.ty.oid()).eq(types.iter().map(|ty| ty.oid())))
         {
