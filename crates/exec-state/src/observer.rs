@@ -133,8 +133,13 @@ impl Observer {
 
     /// What it may see of a record of the history.
     pub fn visible(&self, record: history::Record) -> Option<history::Record> {
-        let has_role = |role: u32| self.rights.user.has_role(DescriptorId(role));
-        crate::past_visibility::visible(record, self.sees_cluster(), &has_role)
+        crate::past_visibility::visible(record, &self.rights.user)
+    }
+
+    /// The roles whose constants it sees in the history; `None` for all.
+    pub fn roles_with_constants(&self) -> Option<&[DescriptorId]> {
+        let user = &self.rights.user;
+        (!user.unrestricted).then_some(user.roles.as_slice())
     }
 
     /// The OID and the name of each database that has tables, and that it may connect to.

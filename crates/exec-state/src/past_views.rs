@@ -57,10 +57,9 @@ impl HistoryFilter {
                 session
                     .warn("the history is cut to its newest records: ask for a shorter span of recorded_at");
             }
-            let has_role = |role: u32| session.rights.user.has_role(DescriptorId(role));
             let newest = all.found.into_iter().skip(excess);
             Ok(newest
-                .filter_map(|(node, record)| Some((node, visible(record, sees_all, &has_role)?)))
+                .filter_map(|(node, record)| Some((node, visible(record, &session.rights.user)?)))
                 .collect())
         })
     }

@@ -220,6 +220,17 @@ impl Bound {
         self.statement.as_ref().map_or(self.query.as_deref(), plan_of)
     }
 
+    /// Whether the current user may not see its plan, whose shape and estimates follow from the values in its tables.
+    /// REFRESH and WITH NO DATA need no right to read these.
+    pub fn hides_plan(&self) -> bool {
+        self.denied.is_some()
+            || match &self.statement {
+                Some(Statement::Refresh(_)) => true,
+                Some(Statement::CreateTableAs(create)) => !create.with_data,
+                _ => false,
+            }
+    }
+
     /// The number of columns.
     pub fn width(&self) -> usize {
         self.fields.as_ref().map_or(0, |fields| fields.len())

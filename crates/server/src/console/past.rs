@@ -173,7 +173,7 @@ pub fn micros(duration_us: u64) -> i64 {
 
 /// Shares what is made of the history between the browsers that show the same page.
 ///
-/// Only roles that see the whole cluster share, because they see the same. No record is kept, only the result.
+/// Only roles that see the whole cluster share, and only if they see the same. No record is kept, only the result.
 pub struct Shared<T> {
     /// By URL and privileges. The last one was asked for last.
     kept: parking_lot::Mutex<Vec<(String, Arc<Recent<T>>)>>,
@@ -200,7 +200,8 @@ impl<T> Shared<T> {
             return Arc::new(new.await);
         }
         let refused = SOURCES.map(|(kind, _, view, _)| refused_view(visit, kind, view));
-        let recent = self.entry(format!("{name} {refused:?} {}", visit.query));
+        let roles = visit.observer.roles_with_constants();
+        let recent = self.entry(format!("{name} {refused:?} {roles:?} {}", visit.query));
         let kept_min = Duration::from_micros((visit.window().span() / KEPT_PARTS).unsigned_abs());
         recent.get_kept(kept_min, KEPT_MAX, new).await
     }

@@ -10,8 +10,8 @@ use exec_state::api::Completion;
 use exec_state::jobs::{Job, RunningJob};
 use exec_state::statement_intervals::{PlanDescription, Work};
 use exec_state::statement_stats::{Sample, StatementKey, TEXT_BYTES_MAX};
+use sql::StatementKind;
 use sql::plan::Query;
-use sql::{Statement, StatementKind};
 use system_views::Counter;
 
 use crate::session::Session;
@@ -110,9 +110,10 @@ impl Session {
         portal.spent = earlier.unwrap_or_default() + took;
         // COPY TO and CREATE TABLE AS have their plan inside of the statement.
         let has_inner_plan = matches!(portal.kind(), Some(StatementKind::Copy | StatementKind::Ddl(_)));
-        let bound = if has_inner_plan { portal.prepared.last_bound() } else { None };
-        let bound = bound.filter(|bound| !matches!(bound.statement, Some(Statement::Refresh(_))));
-        let plan = portal.plan.as_deref().or_else(|| bound.as_ref()?.plan());
+        let bound = if has_inner_plan || result.is_err() { portal.prepared.last_bound() } else { None };
+        let inner = bound.as_ref().filter(|_| has_inner_plan).and_then(|bound| bound.plan());
+        let is_hidden = bound.as_ref().is_some_and(|bound| bound.hides_plan());
+        let plan = portal.plan.as_deref().or(inner).filter(|_| !is_hidden);
         self.count_run(counting, &portal.prepared, plan, Sample { earlier, took, rows }, result.is_err());
     }
 

@@ -98,6 +98,9 @@ impl Session {
 /// The plan that a statement has run, or else the one that it was bound to, without secrets. And its id.
 pub(super) fn shown_plan(prepared: &Prepared, run: Option<&Query>) -> Option<(String, u64)> {
     let (parsed, bound) = (prepared.parsed.as_ref()?, prepared.last_bound());
+    if bound.as_ref().is_some_and(|bound| bound.hides_plan()) {
+        return None;
+    }
     let generic = bound.as_ref().and_then(|bound| bound.plan());
     let (query, text) = (run.or(generic)?, parsed.text());
     // The constants of another plan may be values of parameters.

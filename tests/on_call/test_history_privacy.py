@@ -1,0 +1,56 @@
+"""The history tells a role nothing about values that it may not read."""
+
+import psycopg
+import pytest
+from harness import cluster, eventually
+
+from .test_console import Console
+
+
+@pytest.fixture(scope="module")
+def past(tmp_path_factory):
+    with cluster(secure=True, folder=tmp_path_factory.mktemp("past")) as nodes:
+        nodes[0].sql("SET CLUSTER SETTING history.interval = '1s'")
+        nodes[0].sql("""CREATE USER ann PASSWORD 'p'; CREATE USER ops PASSWORD 'p' IN ROLE pg_monitor; CREATE USER admin PASSWORD 'p' SUPERUSER;
+            GRANT CREATE ON SCHEMA public TO ann; CREATE TABLE pay (k int PRIMARY KEY, salary int UNIQUE);
+            INSERT INTO pay SELECT g, g FROM generate_series(1, 100) g""")
+        yield nodes[0]
+
+
+def login(node, role):
+    return psycopg.connect(node.url(user=role, password="p"), autocommit=True)
+
+
+def test_a_statement_without_the_privilege_has_no_plan(past):
+    query = "SELECT k FROM pay WHERE salary > 7"
+    refused = [query, f"EXPLAIN {query}", f"COPY ({query}) TO STDOUT", f"CREATE TABLE copy AS {query}", "DELETE FROM pay WHERE k = 7"]
+    with login(past, "ann") as ann:
+        for statement in refused:
+            with pytest.raises(psycopg.errors.InsufficientPrivilege):
+                ann.execute(statement)
+        # It needs no privilege, and fails after it is planned.
+        with pytest.raises(psycopg.errors.DuplicateTable):
+            ann.execute(f"CREATE TABLE pay AS {query} WITH NO DATA")
+        for view in ("holdfast_execution_history", "holdfast_statement_history"):
+            records = f"SELECT plan, planid FROM {view} WHERE usename = 'ann' AND query ~ 'FROM pay WHERE'"
+            eventually(lambda records=records: len(ann.execute(records).fetchall()) == 6)
+            assert set(ann.execute(records)) == set(past.sql(records)) == {(None, None)}
+
+
+def test_a_monitor_sees_no_constants_of_other_roles(past):
+    texts = """SELECT concat(query, plan) FROM holdfast_execution_history WHERE query ~ 'diary' AND usename = 'ann'
+        UNION ALL SELECT detail FROM holdfast_event_history WHERE detail ~ 'diary'
+        UNION ALL (SELECT query FROM holdfast_session_history WHERE query ~ '^INSERT INTO diary' LIMIT 1)"""
+    with login(past, "ann") as ann, login(past, "ops") as ops:
+        ann.execute("CREATE TABLE diary (entry text PRIMARY KEY DEFAULT 'confided')")
+        for entry in ("confided", "confided " * 3000):
+            with pytest.raises(psycopg.errors.DivisionByZero):
+                ann.execute(f"SELECT * FROM diary RIGHT JOIN generate_series(0, 0) g ON entry = '{entry}' WHERE 1 / g = 1")
+        with ann.transaction():
+            ann.execute("INSERT INTO diary VALUES ('confided')")
+            eventually(lambda: len(ops.execute(texts).fetchall()) == 4)
+        assert ["confided" in text for text, in ops.execute(texts)] == [False] * 4
+        assert ["confided" in text for text, in ann.execute(texts)] == [True] * 4
+    # The console must not hand the page of a superuser to a monitor.
+    Console(past, "admin").awaits("/history", "confided")
+    assert "confided" not in Console(past, "ops").awaits("/history", "diary")
