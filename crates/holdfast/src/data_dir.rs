@@ -15,8 +15,9 @@
 //! [`DataDir::release`].
 #![allow(clippy::disallowed_methods)] // Only the binary uses the real file system.
 
-use std::fs::{File, OpenOptions, TryLockError};
+use std::fs::{DirBuilder, File, OpenOptions, Permissions, TryLockError};
 use std::io::{ErrorKind, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, bail};
@@ -61,8 +62,8 @@ pub struct Identity {
 }
 
 impl DataDir {
-    /// Locks the directory. Creates it if it does not exist. It may contain entries with the file names of `guests`: the
-    /// audit file, and the directory for backups.
+    /// Locks the directory, and closes it to other users. Creates it if it does not exist. It may contain entries with
+    /// the file names of `guests`: the audit file, and the directory for backups.
     ///
     /// # Errors
     /// If it cannot be created or written, is in use, or contains files of another program.
@@ -94,7 +95,21 @@ impl DataDir {
             }
             Err(e) => bail!("cannot read {shown}/IDENTITY: {}", cause(&e)),
         };
-        Ok(DataDir { path: path.to_owned(), recorded, version, _lock: lock })
+        let dir = DataDir { path: path.to_owned(), recorded, version, _lock: lock };
+        dir.make_private();
+        Ok(dir)
+    }
+
+    /// Keeps other users out. The root of a volume may belong to another user, as in a pod, so the folder with the
+    /// data has its own protection. It and the temporary one are also created that way.
+    fn make_private(&self) {
+        let of_root = restrict_to_owner(&self.path);
+        if let (Err(_), Err(error)) = (of_root, restrict_to_owner(&self.engine()))
+            && error.kind() != ErrorKind::NotFound
+        {
+            let path = self.engine();
+            tracing::warn!(path = %path.display(), %error, "cannot give the data the mode 0700: make the user of the node their owner");
+        }
     }
 
     #[cfg(test)]
@@ -185,7 +200,8 @@ impl DataDir {
             }
             _ => {}
         }
-        std::fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(&path);
+        created.with_context(|| format!("cannot create {}", path.display()))
     }
 
     /// The directory for temporary files.
@@ -279,6 +295,16 @@ impl DataDir {
         write().map_err(|e| anyhow!("cannot write {}/IDENTITY: {}", self.path.display(), cause(&e)))?;
         self.recorded = IdentityFile::Known(identity);
         Ok(())
+    }
+}
+
+/// Removes the permissions of the group and of all others.
+fn restrict_to_owner(path: &Path) -> std::io::Result<()> {
+    let mode = std::fs::metadata(path)?.permissions().mode();
+    if mode & 0o077 == 0 {
+        Ok(())
+    } else {
+        std::fs::set_permissions(path, Permissions::from_mode(mode & 0o700))
     }
 }
 

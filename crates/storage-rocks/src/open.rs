@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{self, Write as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -82,7 +83,7 @@ pub(crate) fn open_with(
     if !options.create && !path.join(FORMAT_FILE).exists() && !holds_engine(path) {
         return Err(lost(path, "the engine's files are missing"));
     }
-    fs::create_dir_all(path).map_err(|e| match e.kind() {
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(|e| match e.kind() {
         // The path, or a part of it, is a file.
         io::ErrorKind::AlreadyExists => {
             OpenError::NoDirectory { path: path.to_owned(), why: "a file is in its place".into() }

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -22,7 +23,7 @@ impl LogFile {
     pub fn open(path: &Path) -> Result<LogFile> {
         let open = || {
             path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-            File::options().create(true).append(true).read(true).open(path)
+            File::options().create(true).append(true).read(true).mode(0o600).open(path)
         };
         let file = open().with_context(|| format!("cannot open {}", path.display()))?;
         Ok(LogFile { start: file.metadata()?.len(), file })
