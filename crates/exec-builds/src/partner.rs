@@ -224,6 +224,9 @@ impl<'a> Partner<'a> {
                 Ok(_) | Err(jobs::Error::Interrupted(_)) => {}
                 Err(error) => return Err(error.into_sql()),
             }
+            if let Some(limits) = self.shared.limits() {
+                limits.check_builds(self.node, self.shared.builds.all()).await?;
+            }
             if self.shown.is_some()
                 && let Ok(job) = jobs.status(id).await
             {

@@ -332,7 +332,7 @@ pub(crate) fn definitions() -> &'static [&'static Definition] {
 
 /// Whether only a superuser may change a setting.
 pub fn is_for_superusers(name: &str) -> bool {
-    const NAMES: [&str; 16] = [
+    const NAMES: [&str; 17] = [
         "allow_in_place_tablespaces",
         "audit_log",
         "change_stream_delay",
@@ -347,6 +347,7 @@ pub fn is_for_superusers(name: &str) -> bool {
         "log_statement",
         "mistyped_columns",
         "session_replication_role",
+        "temp_file_limit",
         "track_activities",
         "zero_damaged_pages",
     ];

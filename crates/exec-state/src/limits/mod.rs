@@ -7,6 +7,7 @@
 //!
 //! A limit is stored like a default of a setting, but it is no setting of a session. So no session can change it (RL1).
 
+mod definitions;
 mod kind;
 mod report;
 mod session;

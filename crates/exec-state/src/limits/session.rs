@@ -15,13 +15,15 @@ use base::Timestamp;
 use base::memory::{Account, Quota};
 use catalog::DescriptorId;
 use datum::Result;
+use datum::error::sqlstate;
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use sql::StatementKind;
 
 use super::storage::{self, Room};
-use super::{CPU_WAIT, Limit, LimitKind, Meter, WRITE_WAIT};
+use super::{CPU_WAIT, Limit, LimitKind, Meter, WRITE_WAIT, definitions};
 use crate::node::Node;
+use crate::state::builds::OwnedJob;
 use crate::state::{SessionShared, Tx};
 
 /// A commit up to this size does not wait with its locks, if its transaction has waited before its first write.
@@ -155,16 +157,11 @@ impl SessionLimits {
         })
     }
 
-    /// Checks the stored bytes, and waits for the rates of writes. `builds`: the commit also publishes the work of a job.
+    /// Checks the stored bytes, and waits for the rates of writes.
     ///
     /// # Errors
     /// 53400 above a `storage_limit`.
-    pub fn before_commit<'a>(
-        &'a self,
-        node: &'a Node,
-        tx: &'a mut Tx,
-        builds: bool,
-    ) -> BoxFuture<'a, Result<()>> {
+    pub fn before_commit<'a>(&'a self, node: &'a Node, tx: &'a mut Tx) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             self.payer.change(|terms| terms.is_committing = true);
             let mut committing = Committing { payer: self.payer.clone(), rooms: Vec::new() };
@@ -175,7 +172,10 @@ impl SessionLimits {
                 (state.limits.clone(), std::mem::take(&mut state.has_waited), state.only_deletes, paid)
             };
             if limits.iter().any(|limit| limit.kind == LimitKind::Storage) {
-                let added = storage::added_bytes(&mut tx.txn).await? + u64::from(builds);
+                let jobs: Vec<_> = tx.effects.online.builds.iter().map(|build| build.job.clone()).collect();
+                let defined = definitions::added_bytes(tx);
+                let built = storage::built_bytes(node, &jobs).await?;
+                let added = storage::added_bytes(&mut tx.txn).await? + defined + built;
                 if added > 0 {
                     for limit in &limits {
                         committing.rooms.extend(storage::take_room(node, limit, added, only_deletes).await?);
@@ -189,6 +189,32 @@ impl SessionLimits {
             rates(&limits).into_iter().for_each(|rate| rate.charge(owed as f64));
             self.state.lock().paid = (age, paid + owed);
             tx.committing = Some(Box::new(committing));
+            Ok(())
+        })
+    }
+
+    /// Checks that what the jobs of a transaction have written so far could be committed, so that they cannot fill the
+    /// disks first. If that cannot be measured now, the commit decides.
+    ///
+    /// # Errors
+    /// 53400 above a `storage_limit`.
+    pub fn check_builds<'a>(&'a self, node: &'a Node, jobs: Vec<Arc<OwnedJob>>) -> BoxFuture<'a, Result<()>> {
+        let mut limits = self.state.lock().limits.clone();
+        limits.retain(|limit| limit.kind == LimitKind::Storage);
+        Box::pin(async move {
+            if limits.is_empty() {
+                return Ok(());
+            }
+            let Ok(built @ 1..) = storage::built_bytes(node, &jobs).await else { return Ok(()) };
+            for limit in &limits {
+                match storage::take_room(node, limit, built, false).await {
+                    Ok(Some(room)) => room.give_back(),
+                    Err(error) if error.code() == sqlstate::CONFIGURATION_LIMIT_EXCEEDED => {
+                        return Err(error);
+                    }
+                    Ok(None) | Err(_) => {}
+                }
+            }
             Ok(())
         })
     }

@@ -4,13 +4,14 @@
 //!   the last measurement + what this node has committed since + its commits under way  <=  storage_limit
 //! ```
 //!
-//! Only commits that add rows measure, so an idle role costs nothing.
+//! Only commits that add rows or definitions measure, so an idle role costs nothing.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::Span;
-use catalog::{RelationKind, Snapshot, keys};
+use catalog::{DescriptorId, RelationKind, Snapshot, TableSpans, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use parking_lot::Mutex;
@@ -18,10 +19,11 @@ use proto::ScanRows;
 use tokio::time::Instant;
 use txn::{ScanOptions, Transaction};
 
-use super::{Limit, Meter};
+use super::{Limit, Meter, definitions};
 use crate::error::{from_kv, from_txn};
 use crate::node::Node;
 use crate::planted::{self, Bug};
+use crate::state::builds::OwnedJob;
 
 /// A measurement is used for this long, or for twenty times as long as it took.
 const FRESH_FOR: Duration = Duration::from_secs(2);
@@ -71,6 +73,18 @@ pub(super) async fn added_bytes(txn: &mut Transaction) -> Result<u64> {
         admission::yield_point().await;
     }
     Ok(bytes)
+}
+
+/// The size of the rows and index entries that the jobs of online schema changes have written so far. A small one may
+/// have an estimate of 0, but must not pass a limit that is exceeded.
+pub(super) async fn built_bytes(node: &Node, jobs: &[Arc<OwnedJob>]) -> Result<u64> {
+    let targets = jobs.iter().flat_map(|job| &job.details.steps).flat_map(|step| &step.targets);
+    let spans: Vec<Span> = targets.flat_map(TableSpans::within).collect();
+    if spans.is_empty() {
+        return Ok(0);
+    }
+    let sizes = node.ranges.sizes(&spans).await.map_err(|error| from_kv(&error))?;
+    Ok(sizes.bytes.iter().sum::<u64>().max(1))
 }
 
 /// Takes room for a commit, if this is a limit of stored bytes. Only a measurement that has begun after this call can
@@ -164,6 +178,15 @@ impl Storage {
     }
 }
 
+impl Room {
+    /// Frees it without counting its bytes as written.
+    pub fn give_back(mut self) {
+        if let Meter::Storage(storage) = &self.limit.meter {
+            storage.usage.lock().pending -= std::mem::take(&mut self.bytes);
+        }
+    }
+}
+
 impl Drop for Room {
     fn drop(&mut self) {
         if let Meter::Storage(storage) = &self.limit.meter {
@@ -180,9 +203,11 @@ impl Drop for Room {
 /// `count_above`, it counts the rows of tables, the largest first.
 async fn measure(node: &Node, limit: &Limit, count_above: u64) -> Result<(u64, bool)> {
     let (mut present, catalog) = node.read_now().await?;
-    let spans = spans_of(limit, &catalog);
+    let owners = Owners::of(limit, &catalog);
+    let spans = spans_of(&owners, &catalog);
+    let defined = definitions::stored_bytes(&catalog, &|database, owner| owners.count(database, owner));
     let sizes = node.ranges.sizes(&spans).await.map_err(|error| from_kv(&error))?;
-    let mut total: u64 = sizes.bytes.iter().sum();
+    let mut total = defined + sizes.bytes.iter().sum::<u64>();
     let mut parts: Vec<(u64, Span)> = sizes.bytes.iter().copied().zip(spans).collect();
     parts.sort_by_key(|(estimate, _)| std::cmp::Reverse(*estimate));
     let deadline = Instant::now() + COUNT_WITHIN;
@@ -197,22 +222,45 @@ async fn measure(node: &Node, limit: &Limit, count_above: u64) -> Result<(u64, b
     Ok((total, sizes.is_complete))
 }
 
-/// The tables of a role include those of the roles that it is a member of, because it can give its tables to these.
-fn spans_of(limit: &Limit, catalog: &Snapshot) -> Vec<Span> {
+/// Whose objects count for a limit.
+struct Owners {
+    /// The role of a limit that holds in all databases.
+    everywhere: Option<DescriptorId>,
+    /// For each database of the limit: the roles, or `None` for all. They include the roles that the limited one is a
+    /// member of, because it can give its objects to these.
+    in_databases: BTreeMap<DescriptorId, Option<Vec<DescriptorId>>>,
+}
+
+impl Owners {
+    fn of(limit: &Limit, catalog: &Snapshot) -> Owners {
+        let databases = catalog.databases().filter(|it| limit.database.is_none_or(|id| id == it.id));
+        let roles = |database: DescriptorId| limit.role.map(|role| catalog.roles_of(role, database, false));
+        Owners {
+            everywhere: limit.role.filter(|_| limit.database.is_none()),
+            in_databases: databases.map(|database| (database.id, roles(database.id))).collect(),
+        }
+    }
+
+    fn count(&self, database: Option<DescriptorId>, owner: DescriptorId) -> bool {
+        let Some(database) = database else { return self.everywhere == Some(owner) };
+        let roles = self.in_databases.get(&database);
+        roles.is_some_and(|roles| roles.as_ref().is_none_or(|roles| roles.contains(&owner)))
+    }
+}
+
+fn spans_of(owners: &Owners, catalog: &Snapshot) -> Vec<Span> {
     let mut spans = Vec::new();
-    for database in catalog.databases().filter(|it| limit.database.is_none_or(|id| id == it.id)) {
-        let owners: Option<Vec<&str>> = limit.role.map(|role| {
-            let roles = catalog.roles_of(role, database.id, false).into_iter();
-            roles.filter_map(|id| catalog.role_by_id(id)).map(|role| role.name.as_str()).collect()
-        });
-        let counts = |owner: &str| owners.as_ref().is_none_or(|owners| owners.contains(&owner));
-        for table in catalog.tables(database.id).filter(|table| table.kind == RelationKind::Table) {
-            if counts(&table.owner) {
-                spans.extend(table.spans().iter());
+    for &database in owners.in_databases.keys() {
+        let counts =
+            |id: DescriptorId| catalog.object(id).is_some_and(|it| owners.count(Some(database), it.owner));
+        for table in catalog.tables(database).filter(|table| table.kind == RelationKind::Table) {
+            if counts(table.id) {
+                // The entries of a dropped index or of a failed build stay in the table's span for a while.
+                spans.extend(table.indexes.iter().flat_map(|index| table.index_spans(index.id).iter()));
             }
         }
-        if counts(&database.owner) {
-            spans.push(keys::storage_span(catalog.large_object_storage(database.id)));
+        if counts(database) {
+            spans.push(keys::storage_span(catalog.large_object_storage(database)));
         }
     }
     spans

@@ -40,7 +40,7 @@ impl Session {
     /// Before a commit that writes takes its last locks.
     pub(super) async fn wait_before_commit(&mut self, deadline: Option<Instant>) -> Result<()> {
         let (Some(limits), Some(tx)) = (self.shared.limits(), &mut self.tx) else { return Ok(()) };
-        let checking = limits.before_commit(&self.node, tx, self.shared.builds.is_used());
+        let checking = limits.before_commit(&self.node, tx);
         wait(&self.shared.cancel, deadline, checking).await
     }
 }

@@ -27,6 +27,7 @@ impl Session {
         shared.builds.add(job);
         node.enter(&shared);
         let memory = node.memory.child("session", node.config.session_bytes_max);
+        node.limit_session(&shared, &memory);
         Ok(Session::new(node.clone(), shared, memory))
     }
 
