@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use base::memory::Account;
+use catalog::access::Rights;
 use catalog::{AuxiliaryDescriptor, SessionCatalog, TableDescriptor, TableLayout, TableStatistics};
 use datum::error::sqlstate;
 use datum::{Error, Result, RowLayout};
@@ -38,7 +39,7 @@ impl Analyzer<'_> {
     ) -> BoxFuture<'a, Result<TableStatistics>> {
         Box::pin(async move {
             let snapshot = &self.catalog.snapshot;
-            let (keys, objects) = self.objects(table);
+            let (keys, objects) = self.objects(table)?;
             let sample = Sample::draw(self, tx, layout, &keys).await?;
             let mut statistics = sample.statistics(table);
             let mut sample = sample.into_keys();
@@ -75,7 +76,10 @@ impl Analyzer<'_> {
     }
 
     /// The different keys of all objects of a table, and each object with the positions of its keys among them.
-    fn objects(&self, table: &TableDescriptor) -> (Vec<Expr>, Vec<(Arc<AuxiliaryDescriptor>, Vec<usize>)>) {
+    fn objects(
+        &self,
+        table: &TableDescriptor,
+    ) -> Result<(Vec<Expr>, Vec<(Arc<AuxiliaryDescriptor>, Vec<usize>)>)> {
         let (mut keys, mut objects) = (Vec::<Expr>::new(), Vec::new());
         for object in self.catalog.snapshot.statistics_objects(table.id) {
             let Some(definition) = object.statistics().filter(|it| it.target != Some(0)) else { continue };
@@ -86,6 +90,14 @@ impl Analyzer<'_> {
                     continue;
                 }
             };
+            match self.require_execute(table, &own) {
+                Ok(()) => {}
+                Err(error) if self.session.is_some() => return Err(error),
+                Err(error) => {
+                    self.warn(&object, &error);
+                    continue;
+                }
+            }
             let mut positions = Vec::new();
             for key in own {
                 let known = keys.iter().position(|known| sql::same_expr(known, &key));
@@ -94,7 +106,20 @@ impl Analyzer<'_> {
             }
             objects.push((object, positions));
         }
-        (keys, objects)
+        Ok((keys, objects))
+    }
+
+    /// Returns 42501 if the owner of a table may not call a function in these keys. They are evaluated without a session,
+    /// so nothing else checks that.
+    fn require_execute(&self, table: &TableDescriptor, keys: &[Expr]) -> Result<()> {
+        let snapshot = &self.catalog.snapshot;
+        let Some(owner) = snapshot.role(&table.owner) else { return Ok(()) };
+        let is_enforced = self.session.map_or(self.node.config.secure, |session| session.rights.enforced);
+        let rights =
+            Rights::new(snapshot.clone(), None, table.database, (owner.id, &owner.name), is_enforced);
+        let mut functions = Vec::new();
+        keys.iter().for_each(|key| sql::functions_in(key, &mut functions));
+        functions.into_iter().try_for_each(|(oid, name)| rights.require_built_in(oid, name))
     }
 
     /// The descendants that store rows. A temporary child of a permanent table belongs to one session.

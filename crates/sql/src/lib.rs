@@ -77,7 +77,7 @@ pub use crate::bind::trigger::{BUILT_IN_TRIGGERS, bind_generated, bind_when, whe
 pub use crate::bind::type_of_text;
 pub use crate::bind::user_aggregate::{AggregateSteps, bind_aggregate};
 pub use crate::bind::user_casts::bind_user_cast;
-pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses, is_identity_nextval};
+pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses, functions_in, is_identity_nextval};
 pub use crate::bind::variables::{VariableConflict, Variables};
 pub use crate::bind::writable::{updatable_columns, view_writes};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable};

@@ -161,7 +161,8 @@ impl Binder<'_> {
     }
 }
 
-fn functions_in(expr: &Expr, out: &mut Vec<(u32, &'static str)>) {
+/// Adds the OIDs and names of the built-in functions that an expression needs EXECUTE for.
+pub fn functions_in(expr: &Expr, out: &mut Vec<(u32, &'static str)>) {
     expr.walk(&mut |part| {
         // The privilege on a user's function is checked at each call.
         if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = part
