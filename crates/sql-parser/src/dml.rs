@@ -35,6 +35,19 @@ impl Parser<'_> {
             } else if self.is_punct(b'(') {
                 let keys = self.paren_list(|p| {
                     let element = p.index_element()?;
+                    let before = p.toks.get(p.i - 1).map(|token| token.kw);
+                    let message = match before {
+                        Some(K::ASC | K::DESC) => "ASC/DESC is not allowed in ON CONFLICT clause",
+                        _ if element.nulls_first.is_some() => {
+                            "NULLS FIRST/LAST is not allowed in ON CONFLICT clause"
+                        }
+                        _ => return Ok(element.expr),
+                    };
+                    p.note_mistake(
+                        datum::error::sqlstate::INVALID_COLUMN_REFERENCE,
+                        message,
+                        element.expr.pos,
+                    );
                     Ok(element.expr)
                 })?;
                 let filter = if self.eat(K::WHERE) { Some(self.expr()?) } else { None };

@@ -215,9 +215,7 @@ impl Parser<'_> {
         let as_seen = self.alias_as();
         let mut alias = None;
         if as_seen && self.is_punct(b'(') {
-            if let Some(first) = calls.first_mut() {
-                first.columns = self.column_definitions()?;
-            }
+            self.outer_column_definitions(&mut calls)?;
         } else {
             let name = if as_seen { Some(self.col_id()?) } else { self.try_alias_name()? };
             if let Some(name) = name {
@@ -229,9 +227,7 @@ impl Parser<'_> {
                         !matches!(second, Tok::Punct(b',') | Tok::Punct(b')'))
                     };
                     if typed {
-                        if let Some(first) = calls.first_mut() {
-                            first.columns = self.column_definitions()?;
-                        }
+                        self.outer_column_definitions(&mut calls)?;
                     } else {
                         columns = self.name_list()?;
                     }
@@ -240,6 +236,22 @@ impl Parser<'_> {
             }
         }
         Ok(TableRef::Functions { lateral, calls, rows_from, ordinality, alias, pos })
+    }
+
+    /// The column definition list in the alias of a function, or of ROWS FROM.
+    fn outer_column_definitions(&mut self, calls: &mut [TableFunction]) -> Result<()> {
+        let (pos, count) = (self.pos(), calls.len());
+        let Some(first) = calls.first_mut() else { return Ok(()) };
+        let inner = std::mem::replace(&mut first.columns, self.column_definitions()?);
+        let message = if count > 1 {
+            "ROWS FROM() with multiple functions cannot have a column definition list"
+        } else if !inner.is_empty() {
+            "multiple column definition lists are not allowed for the same function"
+        } else {
+            return Ok(());
+        };
+        self.note_mistake(datum::error::sqlstate::SYNTAX_ERROR, message, pos);
+        Ok(())
     }
 
     fn column_definitions(&mut self) -> Result<Vec<(Name, TypeName)>> {

@@ -82,6 +82,16 @@ pub struct Parsed {
     pub recent_syntax: Option<&'static str>,
     /// It is a query, and has a name of the form `holdfast_…_history`.
     pub names_history: bool,
+    /// The first part that PostgreSQL refuses, although the syntax tree can do without it.
+    pub mistake: Option<Mistake>,
+}
+
+/// A misplaced part of a statement. The binder refuses it, unless it is in a definition that a release has accepted.
+#[derive(Clone, Copy, Debug)]
+pub struct Mistake {
+    pub code: &'static str,
+    pub message: &'static str,
+    pub pos: ast::Pos,
 }
 
 impl Parsed {
@@ -98,6 +108,7 @@ impl Parsed {
             is_cursor: false,
             recent_syntax: None,
             names_history: false,
+            mistake: None,
             param_domains: Vec::new(),
         }
     }
@@ -231,6 +242,7 @@ fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {
             names_history,
             fingerprint,
             recent_syntax: parser.recent_syntax.take(),
+            mistake: parser.mistake.take(),
             ..Parsed::new(statement, source.clone(), start, end, parser.max_param)
         });
     }

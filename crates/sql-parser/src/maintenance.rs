@@ -41,15 +41,34 @@ impl Parser<'_> {
         Ok(Statement::Lock { tables, mode, nowait })
     }
 
-    /// `(option, …)`; whether ANALYZE and SKIP_LOCKED are among them.
-    pub(super) fn vacuum_options(&mut self) -> Result<(bool, bool)> {
-        let options = self.utility_options()?;
-        let has = |option: &str| {
-            options.iter().any(|(name, value)| {
-                name.text.as_str() == option && !matches!(value.as_deref(), Some("off" | "false" | "0"))
-            })
-        };
-        Ok((has("analyze") || has("analyse"), has("skip_locked")))
+    /// `(option, …)` of VACUUM or ANALYZE; whether ANALYZE and SKIP_LOCKED are among them.
+    pub(super) fn vacuum_options(&mut self, statement: &str) -> Result<(bool, bool)> {
+        let (mut analyze, mut skip_locked) = (false, false);
+        for (name, value) in self.utility_options()? {
+            let value = value.as_deref();
+            match name.text.as_str() {
+                "skip_locked" => skip_locked = flag(&name, value)?,
+                "verbose" => _ = flag(&name, value)?,
+                "buffer_usage_limit" => _ = value.ok_or_else(|| needs(&name, "a parameter"))?,
+                _ if statement != "VACUUM" => return Err(unknown_option(statement, &name)),
+                "analyze" | "analyse" => analyze = flag(&name, value)?,
+                "index_cleanup" if value.is_some_and(|value| value.eq_ignore_ascii_case("auto")) => {}
+                "parallel"
+                    if value.and_then(|value| value.parse::<u16>().ok()).is_some_and(|n| n <= 1024) => {}
+                "parallel" => return Err(needs(&name, "a value between 0 and 1024")),
+                "disable_page_skipping"
+                | "freeze"
+                | "full"
+                | "index_cleanup"
+                | "only_database_stats"
+                | "process_main"
+                | "process_toast"
+                | "skip_database_stats"
+                | "truncate" => _ = flag(&name, value)?,
+                _ => return Err(unknown_option(statement, &name)),
+            }
+        }
+        Ok((analyze, skip_locked))
     }
 
     pub(super) fn vacuum_tables(&mut self, skip_locked: bool) -> Result<Vec<MaintainedTable>> {

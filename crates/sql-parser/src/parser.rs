@@ -22,6 +22,8 @@ pub struct Parser<'a> {
     pub max_param: u32,
     /// Syntax of the statement that version 0.3.0 cannot read. It must not be stored below cluster version 7.
     pub recent_syntax: Option<&'static str>,
+    /// See [`crate::Parsed::mistake`].
+    pub(crate) mistake: Option<crate::Mistake>,
     /// Collects the result of [`crate::operator_spans`], if that is asked for.
     pub(crate) operator_spans: Option<Vec<(Pos, std::ops::Range<usize>)>>,
     /// `$0` is a name: that of the result variable of PL/pgSQL.
@@ -44,12 +46,17 @@ impl<'a> Parser<'a> {
             height: 0,
             max_param: 0,
             recent_syntax: None,
+            mistake: None,
             operator_spans: None,
             has_result_variable: false,
             system_time: None,
             closing: Default::default(),
             skip: 0,
         })
+    }
+
+    pub(crate) fn note_mistake(&mut self, code: &'static str, message: &'static str, pos: Pos) {
+        self.mistake.get_or_insert(crate::Mistake { code, message, pos });
     }
 
     /// One level deeper.

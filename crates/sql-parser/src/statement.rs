@@ -129,13 +129,13 @@ impl Parser<'_> {
             K::GRANT | K::REVOKE => self.grant(),
             K::ANALYZE | K::ANALYSE => {
                 self.next();
-                let (_, skip_locked) = self.vacuum_options()?;
+                let (_, skip_locked) = self.vacuum_options("ANALYZE")?;
                 self.eat(K::VERBOSE);
                 Ok(Statement::Analyze(self.vacuum_tables(skip_locked)?))
             }
             K::VACUUM => {
                 self.next();
-                let (mut analyze, skip_locked) = self.vacuum_options()?;
+                let (mut analyze, skip_locked) = self.vacuum_options("VACUUM")?;
                 self.eat(K::FULL);
                 self.eat(K::FREEZE);
                 self.eat(K::VERBOSE);

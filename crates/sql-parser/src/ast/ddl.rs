@@ -463,8 +463,10 @@ pub enum GrantOn {
     Roles,
     /// Objects of one kind by name. ON TABLE accepts sequences too.
     Named(catalog::access::ObjectKind, Vec<QName>),
-    /// ON FUNCTION: names, and the types of the arguments if they are given.
-    Functions(Vec<(QName, Option<Vec<TypeName>>)>),
+    /// ON DOMAIN
+    Domains(Vec<QName>),
+    /// ON FUNCTION, PROCEDURE or ROUTINE (`None`): names, and the types of the arguments if they are given.
+    Functions(Option<catalog::RoutineKind>, Vec<(QName, Option<Vec<TypeName>>)>),
     /// ON ALL … IN SCHEMA
     All(catalog::access::ObjectKind, Option<catalog::RoutineKind>, Vec<Name>),
     /// ALTER DEFAULT PRIVILEGES: the kind, FOR ROLE, IN SCHEMA.

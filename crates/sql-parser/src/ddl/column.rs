@@ -151,10 +151,12 @@ fn add_attributes(constraint: &mut ColumnConstraint, new: ConstraintAttributes, 
     {
         return misplaced(if enforced { "ENFORCED" } else { "NOT ENFORCED" });
     }
+    if new.not_valid || new.no_inherit {
+        return misplaced(if new.not_valid { "NOT VALID" } else { "NO INHERIT" });
+    }
     let own = &mut constraint.attributes;
     own.deferrable |= new.deferrable;
     own.initially_deferred |= new.initially_deferred;
-    own.not_valid |= new.not_valid;
     own.enforced = new.enforced.or(own.enforced);
     Ok(())
 }

@@ -67,6 +67,15 @@ impl Parser<'_> {
             let message = "only CHECK and FOREIGN KEY constraints can be marked ENFORCED or NOT ENFORCED";
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(pos as usize));
         }
+        let noun = match &kind {
+            TableConstraintKind::Check(_) => "CHECK",
+            TableConstraintKind::NotNull(_) => "NOT NULL",
+            TableConstraintKind::ForeignKey(..) => "FOREIGN KEY",
+            TableConstraintKind::Exclude(..) => "EXCLUDE",
+            _ if t.kw == K::PRIMARY => "PRIMARY KEY",
+            _ => "UNIQUE",
+        };
+        check_attributes(noun, &attributes, pos)?;
         Ok(TableConstraint { name, kind, attributes, pos })
     }
 
@@ -292,4 +301,22 @@ impl Parser<'_> {
         }
         Ok((buckets, options))
     }
+}
+
+/// Returns 0A000 if a kind of constraint, as messages name it, cannot have one of these attributes.
+pub(super) fn check_attributes(noun: &str, attributes: &ConstraintAttributes, pos: Pos) -> Result<()> {
+    let is_check = matches!(noun, "CHECK" | "NOT NULL");
+    let mark = if attributes.deferrable && is_check {
+        "DEFERRABLE"
+    } else if attributes.not_valid && !is_check && noun != "FOREIGN KEY" {
+        "NOT VALID"
+    } else if attributes.no_inherit && !is_check {
+        "NO INHERIT"
+    } else if attributes.enforced == Some(false) && noun == "TRIGGER" {
+        "NOT ENFORCED"
+    } else {
+        return Ok(());
+    };
+    let message = format!("{noun} constraints cannot be marked {mark}");
+    Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(pos as usize))
 }

@@ -1,6 +1,7 @@
 //! DROP, of any kind of object.
 
 use datum::Result;
+use datum::error::sqlstate;
 
 use crate::ast::*;
 use crate::keywords::K;
@@ -71,6 +72,10 @@ impl Parser<'_> {
             }
             ObjectKind::Database | ObjectKind::Role => {}
             _ => cascade = self.cascade(),
+        }
+        if concurrently && cascade {
+            let message = "DROP INDEX CONCURRENTLY does not support CASCADE";
+            self.note_mistake(sqlstate::FEATURE_NOT_SUPPORTED, message, NO_POS);
         }
         Ok(Statement::Drop { kind, names, if_exists, cascade, force, concurrently })
     }

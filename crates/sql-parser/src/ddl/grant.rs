@@ -6,7 +6,7 @@ use datum::{Error, Result};
 use crate::ast::{Grant, GrantOn, QName, Statement, TypeName};
 use crate::clause::{GrantChange, MembershipOptions};
 use crate::keywords::K;
-use crate::lexer::Tok;
+use crate::lexer::{Tok, Token};
 use crate::parser::Parser;
 
 impl Parser<'_> {
@@ -47,8 +47,9 @@ impl Parser<'_> {
         let revoke = self.next().kw == K::REVOKE;
         let mut options = Vec::new();
         for option in [K::GRANT, K::ADMIN, K::INHERIT, K::SET] {
+            let word = self.peek();
             if revoke && self.eat_all(&[option, K::OPTION, K::FOR]) {
-                options.push((option, false));
+                options.push((word, false));
             }
         }
         let columns = |p: &mut Self| -> Result<Vec<String>> {
@@ -69,8 +70,11 @@ impl Parser<'_> {
         }
         let mut membership = MembershipOptions::default();
         for (option, is_on) in options {
-            match option {
-                K::INHERIT | K::SET if revoke && !matches!(on, GrantOn::Roles) => return Err(self.error()),
+            // An object has only the grant option, and a membership has only the others.
+            if (option.kw == K::GRANT) == matches!(on, GrantOn::Roles) {
+                return Err(self.error_at(option));
+            }
+            match option.kw {
                 K::INHERIT => membership.inherit = Some(is_on),
                 K::SET => membership.set = Some(is_on),
                 _ => membership.admin = Some(is_on),
@@ -79,7 +83,7 @@ impl Parser<'_> {
         let grant_option = membership.admin == Some(!revoke);
         let granted_by =
             if self.eat_all(&[K::GRANTED, K::BY]) { Some(self.role()?.text.to_string()) } else { None };
-        let cascade = self.cascade();
+        let cascade = revoke && self.cascade();
         let change = GrantChange {
             revoke,
             privileges,
@@ -94,15 +98,15 @@ impl Parser<'_> {
     }
 
     /// GRANT OPTION, or an option of a membership with its value.
-    fn grant_option(&mut self) -> Result<(K, bool)> {
+    fn grant_option(&mut self) -> Result<(Token, bool)> {
         let option = self.next();
         if !matches!(option.kw, K::GRANT | K::ADMIN | K::INHERIT | K::SET) {
             return Err(self.error_at(option));
         }
         let value = self.next();
         match value.kw {
-            K::OPTION => Ok((option.kw, true)),
-            K::TRUE | K::FALSE if option.kw != K::GRANT => Ok((option.kw, value.kw == K::TRUE)),
+            K::OPTION => Ok((option, true)),
+            K::TRUE | K::FALSE if option.kw != K::GRANT => Ok((option, value.kw == K::TRUE)),
             _ => Err(self.error_at(value)),
         }
     }
@@ -133,11 +137,13 @@ impl Parser<'_> {
             K::SEQUENCE => ObjectKind::Sequence,
             K::SCHEMA => ObjectKind::Schema,
             K::DATABASE => ObjectKind::Database,
-            K::TYPE | K::DOMAIN => {
+            K::DOMAIN => return Ok(self.objects_or_skip(|p| Ok(GrantOn::Domains(p.qname_list()?)))),
+            K::TYPE => {
                 return Ok(self.objects_or_skip(|p| Ok(GrantOn::Named(ObjectKind::Type, p.qname_list()?))));
             }
-            K::FUNCTION | K::PROCEDURE | K::ROUTINE => {
-                return Ok(self.objects_or_skip(|p| Ok(GrantOn::Functions(p.list(Self::signature)?))));
+            word @ (K::FUNCTION | K::PROCEDURE | K::ROUTINE) => {
+                let kind = super::routine::kind_of(word);
+                return Ok(self.objects_or_skip(|p| Ok(GrantOn::Functions(kind, p.list(Self::signature)?))));
             }
             K::LARGE => {
                 return Ok(self.objects_or_skip(|p| {

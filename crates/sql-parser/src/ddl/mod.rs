@@ -31,7 +31,8 @@ mod truncate;
 mod types;
 mod view;
 
-use datum::Result;
+use datum::error::sqlstate;
+use datum::{Error, Result};
 
 use super::ast::*;
 use super::keywords::K;
@@ -52,7 +53,20 @@ impl Parser<'_> {
         let temporary = self.eat(K::TEMP) || self.eat(K::TEMPORARY);
         let options = if temporary { Vec::new() } else { self.unlogged() };
         let t = self.peek();
+        let is_unlogged = !options.is_empty();
         match t.kw {
+            K::VIEW | K::RECURSIVE if is_unlogged => Err(Error::new(
+                sqlstate::SYNTAX_ERROR,
+                "views cannot be unlogged because they do not have storage",
+            )),
+            K::MATERIALIZED if is_unlogged && !or_replace => {
+                Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "materialized views cannot be unlogged"))
+            }
+            word if (temporary || is_unlogged)
+                && !matches!(word, K::TABLE | K::SEQUENCE | K::VIEW | K::RECURSIVE) =>
+            {
+                Err(self.error())
+            }
             K::VIEW | K::RECURSIVE => self.create_view(or_replace, temporary),
             K::FUNCTION | K::PROCEDURE => self.create_routine(or_replace),
             K::TRIGGER | K::CONSTRAINT => self.create_trigger(or_replace),
@@ -80,7 +94,7 @@ impl Parser<'_> {
                 self.next();
                 let name = self.col_id()?;
                 self.eat(K::WITH);
-                let options = self.database_options()?;
+                let options = self.database_options(true)?;
                 Ok(Statement::CreateDatabase { name, options })
             }
             K::ROLE | K::USER | K::GROUP => {
@@ -216,8 +230,10 @@ impl Parser<'_> {
                         AlterDatabase::Set(setting, None)
                     }
                     _ => {
-                        self.eat(K::WITH);
-                        AlterDatabase::Options(self.database_options()?)
+                        if !self.eat(K::SET) {
+                            self.eat(K::WITH);
+                        }
+                        AlterDatabase::Options(self.database_options(false)?)
                     }
                 };
                 Ok(Statement::AlterDatabase { name, change })

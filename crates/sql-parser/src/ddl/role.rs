@@ -109,6 +109,9 @@ impl Parser<'_> {
     pub(crate) fn alter_role(&mut self) -> Result<Statement> {
         let name = if self.eat(K::ALL) { None } else { Some(self.role()?) };
         let database = if self.eat_all(&[K::IN, K::DATABASE]) { Some(self.col_id()?) } else { None };
+        if database.is_some() && !matches!(self.kw(), K::SET | K::RESET) {
+            return Err(self.error());
+        }
         if let Some(name) = &name {
             if self.eat_all(&[K::RENAME, K::TO]) {
                 return Ok(Statement::RenameRole { name: name.clone(), new_name: self.role()? });

@@ -17,7 +17,7 @@ fn statement(routine: RoutineStatement) -> Result<Statement> {
     Ok(Statement::Routine(Box::new(routine)))
 }
 
-fn kind_of(word: K) -> Option<RoutineKind> {
+pub(super) fn kind_of(word: K) -> Option<RoutineKind> {
     match word {
         K::FUNCTION => Some(RoutineKind::Function),
         K::PROCEDURE => Some(RoutineKind::Procedure),

@@ -30,7 +30,10 @@ impl Parser<'_> {
         let (mut constraint, mut transitions, mut for_each_row) = (None, Vec::new(), is_constraint);
         if is_constraint {
             let from = if self.eat(K::FROM) { Some(self.qname()?) } else { None };
-            constraint = Some((from, self.constraint_attributes()?.unwrap_or_default()));
+            let pos = self.pos();
+            let attributes = self.constraint_attributes()?.unwrap_or_default();
+            super::constraint::check_attributes("TRIGGER", &attributes, pos)?;
+            constraint = Some((from, attributes));
             [K::FOR, K::EACH, K::ROW].into_iter().try_for_each(|word| self.expect(word))?;
         } else {
             if self.eat(K::REFERENCING) {

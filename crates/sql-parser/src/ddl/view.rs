@@ -28,7 +28,10 @@ impl Parser<'_> {
             let is_local = !self.eat(K::CASCADED) && self.eat(K::LOCAL);
             self.expect(K::CHECK)?;
             self.expect(K::OPTION)?;
-            options.retain(|(name, _)| name != catalog::CHECK_OPTION);
+            if options.extract_if(.., |(name, _)| name == catalog::CHECK_OPTION).count() > 0 {
+                let message = "parameter \"check_option\" specified more than once";
+                self.note_mistake(sqlstate::INVALID_PARAMETER_VALUE, message, NO_POS);
+            }
             options.push((
                 catalog::CHECK_OPTION.to_owned(),
                 if is_local { "local" } else { "cascaded" }.to_owned(),

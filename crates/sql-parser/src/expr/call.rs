@@ -56,7 +56,17 @@ impl Parser<'_> {
             self.json_clauses(form, &mut call, pos)?;
         }
         self.expect_punct(b')')?;
-        if self.eat(K::WITHIN) {
+        if self.is(K::WITHIN) {
+            let at = self.next().pos;
+            if !call.order_by.is_empty() {
+                self.note_mistake(
+                    sqlstate::SYNTAX_ERROR,
+                    "cannot use multiple ORDER BY clauses with WITHIN GROUP",
+                    at,
+                );
+            } else if call.distinct {
+                self.note_mistake(sqlstate::SYNTAX_ERROR, "cannot use DISTINCT with WITHIN GROUP", at);
+            }
             self.expect(K::GROUP)?;
             self.expect_punct(b'(')?;
             call.within_group = Some(self.order_by()?);

@@ -148,6 +148,7 @@ impl Binder<'_> {
                 args.push((bound.clone(), item.expr.pos));
             }
             let bound = self.resolve_unknown(bound)?;
+            self.check_ordering_operator(&bound, item)?;
             // There the keys are also the arguments.
             let bound = if ordered_set || call.distinct { bound } else { self.sorted_value(bound, item) };
             order_by.push((bound, item.desc, item.nulls_first.unwrap_or(item.desc)));

@@ -41,12 +41,7 @@ impl Binder<'_> {
                 Ok((function, resolved))
             }
             Choice::Several => Err(ambiguous_operator(op, types)),
-            Choice::None => Err(Error::new(
-                sqlstate::UNDEFINED_FUNCTION,
-                format!("operator does not exist: {}", operator_signature(op, types)),
-            )
-            .hint("No operator matches the given name and argument types. You might need to add explicit type casts.")
-            .at(op.pos as usize)),
+            Choice::None => Err(no_operator(op, types)),
         }
     }
 
@@ -279,6 +274,9 @@ impl Binder<'_> {
             if !set_functions(name).is_empty()
                 && let Some((function, wanted)) = self.choose_set_function(name, &types, pos)?
             {
+                if let Err(error) = super::routine_call::refuse_aggregate_clauses(call) {
+                    self.refuse_mistake(error.at(pos as usize))?;
+                }
                 return self.set_call(function, args, wanted, pos);
             }
             // `name(row)` is `(row).name`.
@@ -384,6 +382,13 @@ impl Binder<'_> {
         self.level().sets.push((id, function.name, out, ty));
         Ok(self.column(id))
     }
+}
+
+pub(super) fn no_operator(op: &OpName, types: &[Type]) -> Error {
+    let message = format!("operator does not exist: {}", operator_signature(op, types));
+    Error::new(sqlstate::UNDEFINED_FUNCTION, message)
+        .hint(format!("No operator matches the given name and argument types. {CAST_HINT}"))
+        .at(op.pos as usize)
 }
 
 pub(super) fn ambiguous_operator(op: &OpName, types: &[Type]) -> Error {

@@ -245,7 +245,7 @@ impl Binder<'_> {
         named
     }
 
-    fn has_built_in_operator(&self, op: &OpName, operands: &[&Expr]) -> bool {
+    pub(super) fn has_built_in_operator(&self, op: &OpName, operands: &[&Expr]) -> bool {
         let types: Vec<Type> = operands.iter().map(|operand| operand.ty()).collect();
         let all = function::operators(&op.symbol).iter();
         let seen = all.filter(|it| self.sees_operator(it, op.schema.as_deref(), &types));

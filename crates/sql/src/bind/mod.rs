@@ -44,6 +44,7 @@ pub(crate) mod locking;
 mod members;
 mod merge;
 pub(crate) mod messages;
+mod mistakes;
 mod named_arguments;
 pub(crate) mod nested;
 mod padding;
@@ -164,6 +165,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) exists_query: usize,
     /// What is bound is kept in the catalog as text: see [`Binder::find_type`].
     pub(crate) stored_text: bool,
+    /// The statement is DDL, so it may come from a dump.
+    is_ddl: bool,
     /// The stored view, policy or standard body whose text is being bound.
     definition: Option<Box<definition::Definition>>,
     /// See [`nested::RoutineNames::stores_choices`].
@@ -255,6 +258,7 @@ impl<'a> Binder<'a> {
             allow_into: false,
             exists_query: 0,
             stored_text: false,
+            is_ddl: false,
             definition: None,
             stores_choices: false,
             semantics: ctx.session.semantics(),

@@ -498,6 +498,12 @@ fn check_form(call: &FunctionCall, callee: &RoutineDescriptor, kind: RoutineKind
         }
         _ => {}
     }
+    refuse_aggregate_clauses(call)
+}
+
+/// Returns 42809 if a call has a clause that only aggregates and window functions take.
+pub(super) fn refuse_aggregate_clauses(call: &FunctionCall) -> Result<()> {
+    let wrong = |message: String| Error::new(sqlstate::WRONG_OBJECT_TYPE, message);
     let name = full_name(call);
     if call.over.is_some() {
         return Err(wrong(format!(

@@ -18,6 +18,7 @@ use crate::statement::Statement;
 
 impl Binder<'_> {
     pub(crate) fn bind_statement(&mut self, statement: &Ast, parsed: &Parsed) -> Result<Bound> {
+        self.refuse_parsed_mistake(parsed)?;
         if let Some(what) = parsed.recent_syntax {
             self.note_recent(what);
         }

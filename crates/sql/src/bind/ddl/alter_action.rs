@@ -57,7 +57,16 @@ impl Binder<'_> {
             Alter::AddColumn(def, if_not_exists) => {
                 self.add_column(table, def, *if_not_exists, known, state)?
             }
-            Alter::SetOptions(options) => set_options(table, options)?,
+            Alter::SetOptions(options) => {
+                if matches!(table.kind, RelationKind::View { .. }) {
+                    // Those of row TTL have an error of their own.
+                    let set = options
+                        .iter()
+                        .filter(|(name, value)| value.is_some() && !catalog::is_ttl_option(name));
+                    self.check_view_options(&set.map(|(name, _)| name.as_str()).collect::<Vec<_>>())?;
+                }
+                set_options(table, options)?
+            }
             Alter::Inheritance(change) => AlterAction::Inheritance(self.inheritance_change(table, change)?),
             Alter::RowSecurity(on) => AlterAction::RowSecurity(*on),
             Alter::ForceRowSecurity(on) => AlterAction::ForceRowSecurity(*on),

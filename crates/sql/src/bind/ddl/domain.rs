@@ -27,6 +27,11 @@ impl Binder<'_> {
             if constraint.attributes.enforced.is_some() {
                 return Err(Error::unsupported("specifying constraint enforceability for a domain"));
             }
+            if constraint.attributes.no_inherit {
+                let noun = if matches!(constraint.kind, Kind::NotNull) { "not-null" } else { "check" };
+                let message = format!("{noun} constraints for domains cannot be marked NO INHERIT");
+                return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
+            }
             match &constraint.kind {
                 kind @ (Kind::NotNull | Kind::Null) => {
                     let wanted = matches!(kind, Kind::NotNull);

@@ -1,12 +1,13 @@
 //! GRANT, REVOKE and ALTER DEFAULT PRIVILEGES: the objects that are meant.
 
-use catalog::DescriptorId;
 use catalog::access::ObjectKind;
+use catalog::{DescriptorId, RoutineKind};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
 use super::names::full;
 use crate::bind::Binder;
+use crate::bind::definition::is_built_in;
 use crate::bind::errors::missing_schema;
 use crate::bind::from::without_position;
 use crate::parse::ast::{self, GrantOn, Name};
@@ -23,9 +24,27 @@ impl Binder<'_> {
                     Err(error) => return Err(without_position(error)),
                 }
             }
-            GrantOn::Functions(all) => {
-                if let Some(objects) = self.granted_routines(all)? {
+            GrantOn::Domains(names) => {
+                match names
+                    .iter()
+                    .map(|name| self.named_domain(name).map(|(ty, _)| ty.id))
+                    .collect::<Result<Vec<_>>>()
+                {
+                    Ok(ids) => GrantObjects::Named(ObjectKind::Type, ids),
+                    Err(error) if error.code() == sqlstate::WRONG_OBJECT_TYPE => return Err(error),
+                    Err(error) => GrantObjects::Others(without_position(error)),
+                }
+            }
+            GrantOn::Functions(kind, all) => {
+                if let Some(objects) = self.granted_routines(*kind, all)? {
                     return Ok(self.grant_of(grant, objects));
+                }
+                let mut names = all.iter().filter_map(|(name, _)| name.last());
+                if *kind == Some(RoutineKind::Procedure)
+                    && let Some(name) = names.find(|name| is_built_in(&name.text))
+                {
+                    let message = format!("{} is not a procedure", name.text);
+                    return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message));
                 }
                 match all.iter().map(|(name, types)| self.signature(name, types)).collect() {
                     Ok(all) => GrantObjects::Functions(all),

@@ -29,6 +29,9 @@ impl Binder<'_> {
         for (key, ty) in create.keys.iter().zip(types) {
             let written =
                 key.opclass.as_ref().and_then(|class| class.last()).map_or("", |class| class.text.as_str());
+            if let Some(class) = &key.opclass {
+                self.check_schema_of_class(name, class, *ty)?;
+            }
             let class = self.operator_class(name, written, *ty)?;
             method.classes.push(with_options(written, &key.options)?.unwrap_or_else(|| class.to_owned()));
         }
@@ -119,6 +122,24 @@ impl Binder<'_> {
         Err(Error::new(sqlstate::UNDEFINED_OBJECT, message).hint(
             "You must specify an operator class for the index or define a default operator class for the data type.",
         ))
+    }
+
+    /// Returns 42704 if an operator class is written with a schema that does not have it.
+    fn check_schema_of_class(&self, method: &str, name: &[ast::Name], ty: Type) -> Result<()> {
+        let last = name.last().map_or("", |last| last.text.as_str());
+        let of_type = datum::extensions::of_member(ty.oid()).map(|extension| extension.name);
+        let extension = match (OperatorClass::find(method, last, ty), method) {
+            (Some(class), _) => class.extension,
+            (None, "gin") => Some("btree_gin"),
+            (None, "gist") => Some("btree_gist"),
+            (None, _) => of_type.filter(|_| last.contains(ty.facts().name)),
+        };
+        if self.is_in_own_schema(name, extension)? {
+            return Ok(());
+        }
+        let name = super::full(name);
+        let message = format!("operator class \"{name}\" does not exist for access method \"{method}\"");
+        Err(Error::new(sqlstate::UNDEFINED_OBJECT, message))
     }
 
     /// Whether the operator classes of an extension exist.

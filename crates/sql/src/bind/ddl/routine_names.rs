@@ -124,6 +124,7 @@ impl Binder<'_> {
     /// The routines of GRANT and REVOKE. `None` if users have created none of these names.
     pub(super) fn granted_routines(
         &mut self,
+        kind: Option<RoutineKind>,
         names: &[(QName, Option<Vec<TypeName>>)],
     ) -> Result<Option<GrantObjects>> {
         let mut is_users = false;
@@ -142,7 +143,12 @@ impl Binder<'_> {
         let mut ids = Vec::with_capacity(names.len());
         for (name, types) in names {
             let params = types.as_ref().map(|types| types.iter().map(parameter).collect());
-            ids.push(self.routine(&RoutineName { kind: None, name: name.clone(), params })?.id);
+            let name = RoutineName { kind: None, name: name.clone(), params };
+            let found = self.routine(&name)?;
+            // ON FUNCTION takes aggregates too.
+            let is_procedure = found.kind == RoutineKind::Procedure;
+            let fits = kind.is_none_or(|kind| (kind == RoutineKind::Procedure) == is_procedure);
+            ids.push(if fits { found.id } else { self.routine(&RoutineName { kind, ..name })?.id });
         }
         Ok(Some(GrantObjects::Named(ObjectKind::Function, ids)))
     }

@@ -54,6 +54,9 @@ impl Binder<'_> {
         }
         let found = TEMPLATES.into_iter().find(|(oid, known)| *known == last && self.has_function(*oid));
         let (template, _) = found.ok_or_else(|| missing("text search template", name))?;
+        if !self.is_in_own_schema(name, datum::extensions::of_member(template).map(|it| it.name))? {
+            return Err(missing("text search template", name));
+        }
         let mut stored = Vec::new();
         set_options(template, &mut stored, &others)?;
         Ok(Auxiliary::Dictionary(template, stored))

@@ -15,6 +15,8 @@ use crate::statement::{CreateView, Statement};
 impl Binder<'_> {
     pub(crate) fn create_view(&mut self, create: &ast::CreateView) -> Result<Statement> {
         let mut name = self.new_name(&create.name, create.temporary)?;
+        let options: Vec<&str> = create.options.iter().map(|(name, _)| name.as_str()).collect();
+        self.check_view_options(&options)?;
         let recursive =
             create.name.last().filter(|_| create.recursive).map(|name| RecursiveView { name, create });
         self.mentions = Some(Box::default());
@@ -101,6 +103,26 @@ impl Binder<'_> {
             depends_on,
         })))
     }
+
+    /// Returns 22023 if one of the options that a view is given is unknown, or is given twice.
+    pub(super) fn check_view_options(&self, names: &[&str]) -> Result<()> {
+        for (at, name) in names.iter().enumerate() {
+            let message = match name.split_once('.') {
+                // PostgreSQL ignores them too.
+                Some(("toast", _)) => continue,
+                Some((space, _)) => format!("unrecognized parameter namespace \"{space}\""),
+                None if ![AUDIT_LOG, CHECK_OPTION, SECURITY_BARRIER, SECURITY_INVOKER].contains(name) => {
+                    format!("unrecognized parameter \"{name}\"")
+                }
+                None if names[..at].contains(name) && !self.ignores_mistakes() => {
+                    format!("parameter \"{name}\" specified more than once")
+                }
+                None => continue,
+            };
+            return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
+        }
+        Ok(())
+    }
 }
 
 /// A recursive view stands for `WITH RECURSIVE name (columns) AS (query) SELECT columns FROM name`.
@@ -155,7 +177,7 @@ impl RecursiveView<'_> {
     }
 }
 
-/// The options of a view or table that have an effect. All others are accepted and ignored.
+/// Those options of a view or table that concern its security, with their values checked.
 pub(super) fn security_options<'o>(
     options: impl Iterator<Item = (&'o String, Option<&'o String>)>,
     is_view: bool,

@@ -117,6 +117,7 @@ impl Binder<'_> {
             .hint("Use an explicit ordering operator or modify the query.")
             .at(item.expr.pos as usize));
         }
+        self.check_ordering_operator(&expr, item)?;
         let expr = self.sorted_value(expr, item);
         Ok(SortKey { expr, desc: item.desc, nulls_first: item.nulls_first.unwrap_or(item.desc) })
     }
