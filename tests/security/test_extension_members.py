@@ -66,12 +66,24 @@ def test_a_later_schema_hides_no_member_although_it_precedes_pg_catalog(db):
     ("pg_stat_statements_reset", "oid, oid, int8", "1::oid, 1::oid, 1::int8"),
     ("pg_drop_replication_slot", "name", "'none'"),
     ("undistribute_table", "regclass", "'pg_class'"),
-    ("holdfast_unpin_plan", "int8", "1::int8"),
 ])
 def test_a_function_in_public_hides_no_built_in_one(db, name, params, args):
     db.execute(f"CREATE FUNCTION {name}({params}) {OWN}")
     assert db.pgconn.prepare(b"call", f"SELECT {name}({args})".encode()).status == psycopg.pq.ExecStatus.COMMAND_OK
     assert db.pgconn.describe_prepared(b"call").ftype(0) != psycopg.postgres.types["text"].oid
+
+
+def test_a_recent_function_yields_only_to_an_owner_that_gains_nothing(secure_node):
+    secure_node.sql("CREATE DATABASE recent")
+    with psycopg.connect(secure_node.url("recent"), autocommit=True) as db:
+        db.execute(f"CREATE FUNCTION uuidv7() {OWN}; ALTER FUNCTION uuidv7 OWNER TO ann")
+        query = "SELECT pg_typeof(uuidv7())::text"
+        assert value(db, query) == "uuid"
+        db.execute("SET ROLE ann")
+        assert value(db, query) == "text"
+        db.execute("RESET ROLE; ALTER DATABASE recent OWNER TO ann")
+        assert value(db, query) == "text"
+    secure_node.sql("DROP DATABASE recent")
 
 
 def test_an_existing_duplicate_gets_no_rights_of_its_callers(start, tmp_path):

@@ -1,7 +1,7 @@
 //! Functions and syntax that are newer than version 0.3.0 ([`sql_eval::recent`]).
 //!
 //! Many applications for PostgreSQL 15 define a `uuidv7` or an `any_value` of their own. A call that fits such a
-//! routine keeps its meaning. Any other call gets the built-in function.
+//! routine keeps its meaning, if the caller can trust its owner. Any other call gets the built-in function.
 
 use datum::Result;
 use datum::error::sqlstate;
@@ -59,7 +59,7 @@ impl Binder<'_> {
 
     /// A call that looks like newer syntax, if a user's routine takes it. `is_older`: or an older built-in function.
     fn call_of_other(&mut self, call: &FunctionCall, is_older: bool, pos: Pos) -> Result<Option<Expr>> {
-        if !is_older && self.routines_named(&call.name)?.is_empty() {
+        if !is_older && !self.has_preceding_routines(call)? {
             return Ok(None);
         }
         match self.named_call(call, pos) {
@@ -73,7 +73,23 @@ impl Binder<'_> {
         let [name] = call.name.as_slice() else { return Ok(false) };
         let is_recent = recent::overloads(name).all(recent::yields_to_routines)
             && function::window_functions(name).is_empty();
-        Ok(is_recent && !self.routines_named(&call.name)?.is_empty())
+        Ok(is_recent && self.has_preceding_routines(call)?)
+    }
+
+    /// Whether users' routines have the name of a call, and may come before a recent built-in function. Their owners
+    /// must not gain rights by that. The owner of the database can set the search path anyway.
+    pub(super) fn has_preceding_routines(&self, call: &FunctionCall) -> Result<bool> {
+        let routines = self.routines_named(&call.name)?;
+        let Some(rights) = self.catalog.rights().filter(|_| self.own_definition().is_none()) else {
+            return Ok(!routines.is_empty());
+        };
+        let is_trusted = |routine: &catalog::RoutineDescriptor| {
+            let owner = rights.object(routine.id).map(|object| rights.of(object.owner));
+            let mut roles =
+                rights.object(routine.database).map(|it| it.owner).into_iter().chain([rights.user.role.id]);
+            owner.is_some_and(|owner| roles.any(|role| owner.has_role(role)))
+        };
+        Ok(!routines.is_empty() && routines.iter().all(|routine| is_trusted(routine)))
     }
 
     /// Whether a value is the result of a recent aggregate, such as `max(bytea)`.

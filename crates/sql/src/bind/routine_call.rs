@@ -326,7 +326,8 @@ impl Binder<'_> {
             return Ok(None);
         }
         let types: Vec<Type> = args.iter().map(|(arg, _)| arg.ty()).collect();
-        let has_own = !matches!(self.choose(own, &types, false), Choice::None);
+        let has_own =
+            !matches!(self.choose(own, &types, false), Choice::None) && self.has_preceding_routines(call)?;
         let competes =
             |oid: u32| self.sees_function(oid) && !(has_own && sql_eval::recent::yields_to_routines(oid));
         // Up to 0.5.0 only those of the registry competed, and a stored definition keeps its meaning.

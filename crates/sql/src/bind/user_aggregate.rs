@@ -238,7 +238,7 @@ impl Binder<'_> {
                 FunctionCall { name: vec![named("pg_catalog", pos), last.clone()], ..call.clone() };
             match self.call(&built_in, pos) {
                 Err(error) if error.code() == sqlstate::UNDEFINED_FUNCTION => {}
-                Ok(found) if self.is_recent_aggregate(&found) => {}
+                Ok(found) if self.is_recent_aggregate(&found) && self.has_preceding_routines(call)? => {}
                 found => return found.map(Some),
             }
         }
