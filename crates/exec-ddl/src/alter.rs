@@ -256,7 +256,7 @@ impl Ddl<'_> {
         old: &Arc<TableDescriptor>,
         spec: &ColumnSpec,
     ) -> Result<()> {
-        let meanings = self.pin_names(old, &[&spec.name])?;
+        let meanings = self.pin_names(old.id, &[&spec.name])?;
         self.add_filled_column(old, spec).await?;
         self.check_meanings(&meanings)
     }
@@ -371,6 +371,8 @@ impl Ddl<'_> {
             }
         }
         self.drop_dependents_of_column(old, id, &name, cascade)?;
+        let meanings = self.meanings(old.id);
+        self.drop_aliases(&meanings, &[id])?;
         let mut access = self.access(old.id);
         access.columns.retain(|(column, _)| *column != id);
         self.put_access(old.id, access)?;
@@ -436,6 +438,7 @@ impl Ddl<'_> {
             }
             self.put_table(new)?;
         }
+        self.check_meanings(&meanings)?;
         sequences.into_iter().try_for_each(|sequence| self.remove_sequence(sequence))
     }
 

@@ -26,17 +26,22 @@ impl Ddl<'_> {
             Error::new(sqlstate::UNDEFINED_COLUMN, format!("column \"{name}\" does not exist"))
         })?]
         .id;
-        let views = self.views_over(old.id);
+        let views = self.views_using(old.id);
         if old.columns.iter().any(|c| c.name == *new_name && !c.hidden) {
             return Err(Error::new(
                 sqlstate::DUPLICATE_COLUMN,
                 format!("column \"{new_name}\" of relation \"{}\" already exists", old.name),
             ));
         }
-        let meanings = self.pin_names(old, &[name, new_name])?;
+        let meanings = self.pin_names(old.id, &[name, new_name])?;
         let change = Renaming::Column { table: old.id, column, name: new_name };
         let views = self.rename_in_views(views, change)?;
+        let before = self.state.session.catalog.clone();
         self.rename_column(old, name, new_name)?;
+        // A text may read the field from a column that has the table's row type.
+        if self.catalog().containers_of(old.database, old.id).len() > 1 {
+            self.renew_users(&before, old.id)?;
+        }
         self.rename_in_publications(old)?;
         self.put_views(views)?;
         self.check_meanings(&meanings)
@@ -155,16 +160,14 @@ impl Ddl<'_> {
         };
         columns[at] = Some(using.remap_columns(&present));
         self.announce_rewrite(old, super::auxiliaries::RewriteReason::NewType).await?;
-        self.rewrite(old, new, columns).await.map(|_| ())
+        let meanings = self.meanings(old.id);
+        self.rewrite(old, new, columns).await?;
+        self.check_meanings(&meanings)
     }
 
-    /// Refuses to change the type of a column that a view, a policy, a routine, a publication or a trigger uses.
-    fn check_column_users(&self, old: &TableDescriptor, at: usize, ty: ColumnType) -> Result<()> {
-        let (column, name) = (old.columns[at].id, &old.columns[at].name);
-        // An unchanged type only rewrites the table.
-        if old.columns[at].ty != ty
-            && let Some(view) = self.views_over_column(old.id, column).first()
-        {
+    /// Refuses to change the type of a column or an attribute that a view, a policy or a routine names.
+    pub(super) fn check_queries_over(&self, of: DescriptorId, column: ColumnId, name: &str) -> Result<()> {
+        if let Some(view) = self.views_over_column(of, column).first() {
             let view = self.table(*view)?;
             return Err(Error::new(
                 sqlstate::FEATURE_NOT_SUPPORTED,
@@ -172,21 +175,27 @@ impl Ddl<'_> {
             )
             .detail(format!("rule _RETURN on {} depends on column \"{name}\"", self.describe(view.id))));
         }
-        if old.columns[at].ty != ty
-            && let Some((table, policy)) = self.policies_over(old.id, Some(column)).first()
-        {
+        if let Some((table, policy)) = self.policies_over(of, Some(column)).first() {
             return Err(Error::new(
                 sqlstate::FEATURE_NOT_SUPPORTED,
                 "cannot alter type of a column used in a policy definition",
             )
             .detail(format!("policy {policy} on {} depends on column \"{name}\"", self.describe(*table))));
         }
-        if old.columns[at].ty != ty
-            && let Some(routine) = self.routines_over_column(old.id, column).first()
-        {
+        if let Some(routine) = self.routines_over_column(of, column).first() {
             let message = "cannot alter type of a column used by a function or procedure";
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
                 .detail(format!("{} depends on column \"{name}\"", self.describe(*routine))));
+        }
+        Ok(())
+    }
+
+    /// Refuses to change the type of a column that a view, a policy, a routine, a publication or a trigger uses.
+    fn check_column_users(&self, old: &TableDescriptor, at: usize, ty: ColumnType) -> Result<()> {
+        let (column, name) = (old.columns[at].id, &old.columns[at].name);
+        // An unchanged type only rewrites the table.
+        if old.columns[at].ty != ty {
+            self.check_queries_over(old.id, column, name)?;
         }
         if old.columns[at].ty != ty
             && let Some(publication) = self.publications_over(old.id, column).first()

@@ -1,147 +1,97 @@
-//! Keeps the meaning of stored queries when a table or view gets a column, or a column gets another name.
+//! Keeps the meaning of stored queries when the columns of a table or view, or the attributes of a type, change.
 //!
 //! Views, policies and standard bodies of routines are stored as text and bound at each use. A new name could make a name
 //! in them ambiguous, or take it over. So the names get their tables before the change, and are compared after it.
 
-use std::collections::BTreeSet;
-
-use base::unicode;
 use catalog::{ColumnId, DescriptorId, TableDescriptor};
 use datum::{Error, Result};
 use sql::ViewText;
 
 use super::Ddl;
+use super::stored_queries::StoredQuery;
 
-/// The columns that the names in a stored query mean. `None` if it cannot be bound.
-type Columns = Option<Vec<Option<(DescriptorId, ColumnId)>>>;
-
-/// The stored queries that may name a table, each with a description and its columns.
+/// The stored queries that use a table or type, each with the columns that its names mean.
 pub(super) struct Meanings {
     table: DescriptorId,
-    queries: Vec<(String, Columns)>,
+    queries: Vec<(StoredQuery, Vec<Option<(DescriptorId, ColumnId)>>)>,
+    has_new_names: bool,
 }
 
 impl Ddl<'_> {
-    /// Call it before these names are added to a table, and [`Ddl::check_meanings`] afterwards.
-    pub(super) fn pin_names(&mut self, table: &TableDescriptor, names: &[&str]) -> Result<Meanings> {
-        for id in self.views_mentioning(table) {
-            let view = self.table(id)?;
-            let pinned = self
-                .with_view_text(&view, |text| text.objects().contains(&table.id).then(|| text.pinned(names)))
-                .flatten()
-                .transpose()?;
-            if let Some(pinned) = pinned.filter(|text| view.query().is_some_and(|(query, _)| query != text)) {
-                self.change_table(id, |view| {
-                    if let Some((query, _)) = view.query_mut() {
-                        *query = pinned;
-                    }
-                })?;
-            }
-            self.pin_joins(id, table, names)?;
-        }
-        for id in self
-            .policies_over(table.id, None)
-            .into_iter()
-            .map(|(id, _)| id)
-            .chain([table.id])
-            .collect::<BTreeSet<_>>()
-        {
-            let (owner, mut access) = (self.table(id)?, self.access(id));
-            let before = access.policies.clone();
-            for text in
-                access.policies.iter_mut().flat_map(|policy| policy.using.iter_mut().chain(&mut policy.check))
-            {
+    /// Call it before these names are added to a table or type, and [`Ddl::check_meanings`] afterwards.
+    pub(super) fn pin_names(&mut self, table: DescriptorId, names: &[&str]) -> Result<Meanings> {
+        let queries = self.queries_using(table);
+        for query in queries.iter().copied() {
+            self.rewrite_if_valid(query, |text| text.with_listed_fields())?;
+            self.rewrite_if_valid(query, |text| match query {
                 // Only the tables of a subquery compete with the policy's own row.
-                if let Ok(bound) = self.bind_condition(text, &owner)
-                    && !bound.names.objects().is_empty()
-                {
-                    *text = bound.names.pinned(names)?;
-                }
-            }
-            if access.policies != before {
-                self.put_access(id, access)?;
-            }
+                StoredQuery::Policy { .. } if text.objects().is_empty() => Ok(text.text().to_owned()),
+                _ => text.pinned(names),
+            })?;
+            // A subquery has no system columns and no key. If the text needs them, `check_meanings` decides.
+            let catalog = self.body_catalog();
+            self.rewrite_if_valid(query, |text| match text.may_join_by(names, &catalog)? {
+                true => text.narrowed(table, &catalog),
+                false => Ok(text.text().to_owned()),
+            })?;
         }
-        self.pin_in_bodies(table, names)?;
-        self.meanings(table.id)
+        Ok(Meanings { has_new_names: !names.is_empty(), ..self.meanings_of(table, queries) })
     }
 
-    /// Hides the columns that a view does not read from its USING and NATURAL joins, if these names could change them.
-    fn pin_joins(&mut self, id: DescriptorId, table: &TableDescriptor, names: &[&str]) -> Result<()> {
-        let mut view = (*self.table(id)?).clone();
-        let Some((_, path)) = view.query() else { return Ok(()) };
-        let catalog = self.view_catalog(&view, path);
-        let text = ViewText::new(&view, &catalog, &self.state.session.bind_context(&[]));
-        let Ok(text) = text else { return Ok(()) };
-        if !text.may_join_by(names, &catalog)? {
-            return Ok(());
+    fn rewrite_if_valid(
+        &mut self,
+        query: StoredQuery,
+        edit: impl FnOnce(&ViewText<'_>) -> Result<String>,
+    ) -> Result<()> {
+        match self.edited_text(query, edit)? {
+            Some(new) if self.with_text(query, Some(&new), |_| ()).is_some() => self.put_text(query, new),
+            _ => Ok(()),
         }
-        let reads = self.view_query(&view).map(|query| query.reads).unwrap_or_default();
-        let read: Vec<ColumnId> = reads.iter().filter(|(of, _)| *of == table.id).map(|(_, id)| *id).collect();
-        let narrowed = text.narrowed(table, &read)?;
-        let Some((query, _)) = view.query_mut().filter(|(query, _)| **query != narrowed) else {
-            return Ok(());
-        };
-        *query = narrowed;
-        // A subquery has no system columns and no key. If the view needs them, `check_meanings` decides.
-        if self.view_query(&view).is_some() {
-            self.put_table(view)?;
+    }
+
+    /// Call it before columns are dropped or get other types, and [`Ddl::check_meanings`] afterwards.
+    pub(super) fn meanings(&self, table: DescriptorId) -> Meanings {
+        self.meanings_of(table, self.queries_using(table))
+    }
+
+    fn meanings_of(&self, table: DescriptorId, queries: Vec<StoredQuery>) -> Meanings {
+        let _search = self.catalog().search(table);
+        let with_columns = |query| self.with_text(query, None, |text| (query, text.meanings()));
+        Meanings {
+            table,
+            queries: queries.into_iter().filter_map(with_columns).collect(),
+            has_new_names: false,
+        }
+    }
+
+    /// Removes the aliases of columns that are about to be dropped.
+    pub(super) fn drop_aliases(&mut self, meanings: &Meanings, columns: &[ColumnId]) -> Result<()> {
+        for (query, _) in &meanings.queries {
+            if let Some(new) =
+                self.edited_text(*query, |text| text.without_aliases(meanings.table, columns))?
+            {
+                self.put_text(*query, new)?;
+            }
         }
         Ok(())
     }
 
-    /// Returns 0A000 if a name in a stored query means another column than before.
+    /// Returns 0A000 if a stored query is no longer valid, or a name in it means another column than before.
     pub(super) fn check_meanings(&self, before: &Meanings) -> Result<()> {
-        let now = self.meanings(before.table)?;
-        let mut both = before.queries.iter().zip(&now.queries);
-        match both.find(|(before, now)| before.1.is_some() && before != now) {
-            Some(((what, _), _)) => {
-                Err(Error::unsupported(format!("a new column name that changes the meaning of {what}"))
-                    .hint("Write the columns with their tables there, and use USING in place of NATURAL."))
+        let _search = self.catalog().search(before.table);
+        for (query, columns) in &before.queries {
+            if self.with_text(*query, None, |text| text.meanings() == *columns) == Some(true) {
+                continue;
             }
-            None => Ok(()),
+            let what = self.describe_query(*query);
+            return Err(match before.has_new_names {
+                true => Error::unsupported(format!("a new column name that changes the meaning of {what}"))
+                    .hint("Write the columns with their tables there, and use USING in place of NATURAL."),
+                false => Error::unsupported(format!("a change of columns that makes {what} invalid"))
+                    .hint("Drop it, make the change, and create it again."),
+            });
         }
-    }
-
-    fn meanings(&self, table: DescriptorId) -> Result<Meanings> {
-        let mut queries = Vec::new();
-        let changed = self.table(table)?;
-        let _search = self.catalog().search(table);
-        for id in self.views_mentioning(&changed) {
-            queries.push((self.describe(id), self.with_view_text(&*self.table(id)?, |text| text.meanings())));
-        }
-        let own = self.catalog().subset(self.database(), BTreeSet::from([table]));
-        let named = self.catalog().mentioning(self.database(), &changed.name);
-        for (owner, policies) in self.tables_with_policies(&own.union(named)) {
-            for policy in policies {
-                let texts = policy.using.iter().chain(&policy.check);
-                for text in texts.filter(|text| owner.id == table || mentions(text, &changed)) {
-                    let columns = self.bind_condition(text, owner).ok().map(|bound| bound.names.meanings());
-                    queries.push((format!("policy {}", policy.name), columns));
-                }
-            }
-        }
-        for id in self.routines_over(table) {
-            let columns = self.columns_of_routine(id).map(|columns| columns.meanings);
-            queries.push((self.describe(id), columns));
-        }
-        Ok(Meanings { table, queries })
-    }
-
-    /// The views whose text contains the name of a table. It binds none of them.
-    fn views_mentioning(&self, table: &TableDescriptor) -> Vec<DescriptorId> {
-        let _search = self.catalog().search(table.id);
-        let views = self
-            .catalog()
-            .mentioning(self.database(), &table.name)
-            .tables()
-            .filter(|view| view.id != table.id);
-        views
-            .filter(|view| {
-                view.query().is_some_and(|(query, path)| self.catalog().may_name(query, path, table.id))
-            })
-            .map(|view| view.id)
-            .collect()
+        Ok(())
     }
 
     pub(super) fn with_view_text<T>(
@@ -153,11 +103,4 @@ impl Ddl<'_> {
         let text = ViewText::new(view, &self.view_catalog(view, path), &self.state.session.bind_context(&[]));
         text.ok().map(|text| read(&text))
     }
-}
-
-/// Whether a stored text may contain the name of a table.
-fn mentions(text: &str, table: &TableDescriptor) -> bool {
-    // Quotes in the name are doubled in the text.
-    unicode::to_lowercase(text)
-        .contains(&unicode::to_lowercase(table.name.split('"').next().unwrap_or_default()))
 }

@@ -612,7 +612,7 @@ impl Ddl<'_> {
         let added: Vec<&str> =
             create.columns.iter().skip(table.columns.len()).map(|(name, _)| name.as_str()).collect();
         let is_widened = self.catalog().get(table.id).is_some() && !added.is_empty();
-        let meanings = is_widened.then(|| self.pin_names(&table, &added)).transpose()?;
+        let meanings = is_widened.then(|| self.pin_names(table.id, &added)).transpose()?;
         let mut defaults = std::mem::take(&mut table.columns).into_iter().map(|column| column.default);
         for (id, (name, ty)) in (1..).zip(&columns) {
             table.columns.push(ColumnDescriptor {

@@ -351,11 +351,7 @@ impl Ddl<'_> {
         name: &str,
         cascade: bool,
     ) -> Result<()> {
-        let mut views: Vec<Dependent> =
-            self.views_over_column(table.id, column).into_iter().map(Dependent::View).collect();
-        views.extend(self.routines_over_column(table.id, column).into_iter().map(Dependent::View));
-        let policies = self.policies_over(table.id, Some(column));
-        views.extend(policies.into_iter().map(|(table, name)| Dependent::Policy(table, name)));
+        let mut views = self.queries_over_column(table.id, column);
         let triggers = self.triggers_over_column(table, column);
         views.extend(triggers.into_iter().map(|(table, name)| Dependent::Trigger(table, name)));
         let publications = self.publications_over(table.id, column);
@@ -378,6 +374,29 @@ impl Ddl<'_> {
             _ => true,
         });
         self.drop_users(&format!("column {name} of table {}", table.name), &[users, views].concat(), cascade)
+    }
+
+    /// The same for an attribute of a composite type.
+    pub(super) fn drop_dependents_of_attribute(
+        &mut self,
+        ty: &TypeDescriptor,
+        field: &datum::composite::Field,
+        cascade: bool,
+    ) -> Result<()> {
+        let name = self.catalog().shown_name(ty.schema, &ty.name);
+        let users = self.queries_over_column(ty.id, field.id);
+        self.drop_users(&format!("column {} of composite type {name}", field.name), &users, cascade)
+    }
+
+    /// The views, routines and policies that name a column or an attribute.
+    fn queries_over_column(&self, of: DescriptorId, column: ColumnId) -> Vec<Dependent> {
+        let views =
+            self.views_over_column(of, column).into_iter().chain(self.routines_over_column(of, column));
+        let policies = self.policies_over(of, Some(column)).into_iter();
+        views
+            .map(Dependent::View)
+            .chain(policies.map(|(table, name)| Dependent::Policy(table, name)))
+            .collect()
     }
 
     /// Views, routines and policies that rely on a key in GROUP BY or ON CONFLICT: CASCADE drops them, otherwise the

@@ -56,6 +56,7 @@ mod sequence;
 mod sharding;
 mod standard_bodies;
 mod statistics;
+mod stored_queries;
 mod subscriptions;
 mod table_options;
 mod templates;

@@ -96,7 +96,7 @@ impl Ddl<'_> {
         };
         let values: Vec<Option<Expr>> = new.columns.iter().map(value).collect();
         let meanings = (new.columns.len() > old.columns.len())
-            .then(|| self.pin_names(old, &[REGION_COLUMN]))
+            .then(|| self.pin_names(old.id, &[REGION_COLUMN]))
             .transpose()?;
         let new = self.rewrite(old, new, values).await?;
         meanings.map_or(Ok(()), |meanings| self.check_meanings(&meanings))?;

@@ -1,5 +1,7 @@
 //! CREATE, ALTER and DROP POLICY. Conditions are stored as text, which is rewritten when a name in it changes.
 
+use std::collections::BTreeMap;
+
 use base::version::Version;
 use catalog::access::{PUBLIC, Policy, Privileges};
 use catalog::*;
@@ -15,6 +17,8 @@ use super::Ddl;
 pub(super) struct RenamedPolicies {
     object: Option<DescriptorId>,
     tables: Vec<(DescriptorId, Vec<Policy>)>,
+    /// The columns that the names in each rewritten condition must still mean, by its table and text.
+    meanings: BTreeMap<(DescriptorId, String), Vec<Option<(DescriptorId, ColumnId)>>>,
 }
 
 fn conditions(policy: &Policy) -> impl Iterator<Item = &String> {
@@ -156,23 +160,29 @@ impl Ddl<'_> {
     /// The policies with the new name of an object. Call it before the name changes.
     pub(super) fn rename_in_policies(&self, change: Renaming<'_>) -> Result<RenamedPolicies> {
         let _search = self.search_for(change);
-        let mut out = Vec::new();
+        let (mut out, mut meanings) = (Vec::new(), BTreeMap::new());
         let all = self.catalog().accesses().filter(|(_, access)| !access.policies.is_empty());
         let all = self.catalog().subset(self.database(), all.map(|(id, _)| id).collect());
         for (table, old) in self.tables_with_policies(&all) {
             let mut policies = old.to_vec();
             for (policy, old) in policies.iter_mut().zip(old) {
                 for text in policy.using.iter_mut().chain(&mut policy.check) {
-                    let renamed = self.bind_condition(text, table).and_then(|bound| bound.renamed(&[change]));
-                    *text = renamed.map_err(|_| cannot_rename(old))?;
+                    let bound = self.bind_condition(text, table).map_err(|_| cannot_rename(old))?;
+                    let renamed = bound.renamed(&[change]).map_err(|_| cannot_rename(old))?;
+                    let columns = bound.names.meanings();
+                    drop(bound);
+                    if renamed != *text {
+                        meanings.insert((table.id, renamed.clone()), columns);
+                        *text = renamed;
+                    }
                 }
             }
             out.push((table.id, policies));
         }
-        Ok(RenamedPolicies { object: self.renamed_object(change), tables: out })
+        Ok(RenamedPolicies { object: self.renamed_object(change), tables: out, meanings })
     }
 
-    /// Writes the new conditions, after the name has changed. Returns 0A000 if one of them cannot be bound any more.
+    /// Writes the new conditions, after the name has changed. Returns 0A000 if one of them has lost its meaning.
     pub(super) fn put_policies(&mut self, renamed: RenamedPolicies) -> Result<()> {
         for (id, policies) in renamed.tables {
             // A policy that stays the same need not be noted.
@@ -180,8 +190,12 @@ impl Ddl<'_> {
             let is_same = self.access(id).policies == policies;
             let _search = search.filter(|_| is_same);
             let table = self.table(id)?;
-            let is_broken =
-                |policy: &&Policy| conditions(policy).any(|text| self.bind_condition(text, &table).is_err());
+            let is_kept = |text: &String| {
+                let before = renamed.meanings.get(&(id, text.clone()));
+                let bound = self.bind_condition(text, &table);
+                bound.is_ok_and(|bound| before.is_none_or(|before| *before == bound.names.meanings()))
+            };
+            let is_broken = |policy: &&Policy| !conditions(policy).all(&is_kept);
             if let Some(policy) = policies.iter().find(is_broken) {
                 return Err(cannot_rename(policy));
             }

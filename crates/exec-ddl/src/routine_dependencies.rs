@@ -92,7 +92,10 @@ impl Ddl<'_> {
 
     /// The routines whose standard body reads or writes a column.
     pub(super) fn routines_over_column(&self, table: DescriptorId, column: ColumnId) -> Vec<DescriptorId> {
-        let mut found = self.routines_over(table);
+        let search = self.catalog().search(table);
+        let bodies = self.users_of(table).routines().filter(|routine| routine.has_standard_body);
+        let mut found: Vec<DescriptorId> = bodies.map(|routine| routine.id).collect();
+        drop(search);
         found.retain(|id| {
             self.columns_of_routine(*id).is_some_and(|columns| columns.used.contains(&(table, column)))
         });

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{ColumnId, Descriptor, DescriptorId, RoutineDescriptor, SessionCatalog, TableDescriptor};
+use catalog::{ColumnId, Descriptor, DescriptorId, RoutineDescriptor, SessionCatalog};
 use datum::{Error, Result};
 use sql::Renaming;
 
@@ -31,16 +31,18 @@ impl Ddl<'_> {
         let _search = self.search_for(change);
         let Some(id) = self.renamed_object(change) else { return Ok(Vec::new()) };
         let (catalog, context) = (self.body_catalog(), self.state.session.bind_context(&[]));
+        let users = self.users_of(id);
         let mut out = Vec::new();
         for routine in self.catalog().routines(self.database()).filter(|routine| routine.has_standard_body) {
             // A relation in a literal, and a schema, are no dependencies.
             let may_name = self.catalog().may_name(&routine.body, &["public".to_owned()], id);
-            if !(may_name || routine.id == id || routine.depends_on.contains(&id)) {
+            // A function or a column may give the body rows of a table, or values of a type.
+            if !(may_name || users.contains(routine.id) || routine.depends_on.contains(&id)) {
                 continue;
             }
             let Ok(text) = sql::body_text(&routine, &catalog, &context) else { continue };
             let body = text.renamed(&[change]).map_err(|_| self.cannot_rename_in(&routine))?;
-            if body != routine.body || routine.depends_on.contains(&id) {
+            if body != routine.body || routine.depends_on.contains(&id) || text.uses(id) {
                 out.push(RenamedBody { routine: routine.id, body, meanings: text.meanings() });
             }
         }
@@ -58,34 +60,11 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Rewrites the bodies that use a table, so that columns with these names do not change them.
-    pub(super) fn pin_in_bodies(&mut self, table: &TableDescriptor, names: &[&str]) -> Result<()> {
-        for id in self.routines_over(table.id) {
-            let Some(mut routine) = self.catalog().present_routine(id).filter(|it| it.has_standard_body)
-            else {
-                continue;
-            };
-            let session = self.state.session.clone();
-            let (catalog, context) = (self.body_catalog(), session.bind_context(&[]));
-            let Ok(text) = sql::body_text(&routine, &catalog, &context) else { continue };
-            let pinned = text.pinned(names)?;
-            Arc::make_mut(&mut routine).body = pinned;
-            let Ok(text) = sql::body_text(&routine, &catalog, &context) else { continue };
-            let mut body = routine.body.clone();
-            if text.may_join_by(names, &catalog)? {
-                let used = sql::columns_in_body(&routine, &catalog, &context)?.used;
-                let read: Vec<ColumnId> = used.iter().filter(|it| it.0 == table.id).map(|it| it.1).collect();
-                let narrowed = RoutineDescriptor { body: text.narrowed(table, &read)?, ..(*routine).clone() };
-                if sql::body_text(&narrowed, &catalog, &context).is_ok() {
-                    body = narrowed.body;
-                }
-            }
-            self.put_body(id, body)?;
-        }
-        Ok(())
-    }
-
-    fn put_body(&mut self, id: DescriptorId, body: String) -> Result<Option<Arc<RoutineDescriptor>>> {
+    pub(super) fn put_body(
+        &mut self,
+        id: DescriptorId,
+        body: String,
+    ) -> Result<Option<Arc<RoutineDescriptor>>> {
         let Some(mut routine) = self.catalog().routine_by_id(id).cloned() else { return Ok(None) };
         if routine.body != body {
             Arc::make_mut(&mut routine).body = body;

@@ -66,7 +66,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         if new.columns.len() > old.columns.len() {
-            let meanings = self.pin_names(&old, &[EXPIRATION_COLUMN])?;
+            let meanings = self.pin_names(old.id, &[EXPIRATION_COLUMN])?;
             self.put_table(new)?;
             return self.check_meanings(&meanings);
         }

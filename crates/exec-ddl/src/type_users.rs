@@ -131,10 +131,7 @@ impl Ddl<'_> {
         users.remove(&id);
         let search = self.catalog().search(id);
         // A view can read the fields of a function's result.
-        let is_in_signature = self.users_of(id).routines().any(|routine| {
-            let types = routine.params.iter().map(|param| param.ty).chain([routine.returns]);
-            types.filter_map(RoutineType::declared).any(|ty| user_type_id(ty) == Some(id))
-        });
+        let is_in_signature = self.users_of(id).routines().any(|routine| has_in_signature(&routine, id));
         drop(search);
         if users.is_empty() && !is_in_signature && self.catalog().table_by_id(id).is_some() {
             return self.renew_users(before, id);
@@ -327,6 +324,12 @@ impl Ddl<'_> {
         }
         if is_new { self.put(id, Descriptor::Routine(Arc::new(new))) } else { Ok(()) }
     }
+}
+
+/// Whether a parameter or the result of a routine has this type, or the row type of this table.
+pub(super) fn has_in_signature(routine: &RoutineDescriptor, id: DescriptorId) -> bool {
+    let types = routine.params.iter().map(|param| param.ty).chain([routine.returns]);
+    types.filter_map(RoutineType::declared).any(|ty| user_type_id(ty) == Some(id))
 }
 
 fn too_complex(name: &str) -> Error {

@@ -144,24 +144,11 @@ impl Ddl<'_> {
         let mut views = None;
         let before = self.state.session.catalog.clone();
         match change {
-            AlterType::Attributes { result, skipped } => {
+            AlterType::Attributes { result, skipped, cascading } => {
                 skipped
                     .iter()
                     .for_each(|message| self.notice(sqlstate::SUCCESSFUL_COMPLETION, message.clone()));
-                new.kind = TypeKind::Composite(result.clone());
-                let fields = old.composite().map_or(&[][..], |composite| &composite.fields);
-                let is_renamed =
-                    |is: &&Field| fields.iter().any(|was| was.id == is.id && was.name != is.name);
-                if let Some(field) = result.fields.iter().find(is_renamed) {
-                    let change = Renaming::Column { table: old.id, column: field.id, name: &field.name };
-                    views = Some(self.rename_in_views(self.views_with(old), change)?);
-                }
-                self.put_type(new)?;
-                if let Some(views) = views {
-                    self.renew_users(&before, old.id)?;
-                    self.put_views(views)?;
-                }
-                return self.follow_fields(&before, old.id);
+                return self.alter_attributes(old, result, cascading);
             }
             AlterType::Domain(change) => {
                 if let TypeKind::Domain(domain) = &mut new.kind {
@@ -223,10 +210,49 @@ impl Ddl<'_> {
         }
     }
 
-    /// Views that name a type, or read a table with columns of it.
+    /// Gives a composite type other attributes. `cascading` are those that are dropped with their dependents.
+    fn alter_attributes(
+        &mut self,
+        old: &TypeDescriptor,
+        result: &CompositeDescriptor,
+        cascading: &[ColumnId],
+    ) -> Result<()> {
+        let before = self.state.session.catalog.clone();
+        let fields: &[Field] = old.composite().map_or(&[][..], |composite| &composite.fields);
+        let (mut dropped, mut renamed) = (Vec::new(), None);
+        let added = result.fields.iter().filter(|is| fields.iter().all(|was| was.id != is.id));
+        let mut names: Vec<&str> = added.map(|field| field.name.as_str()).collect();
+        for was in fields {
+            match result.fields.iter().find(|is| is.id == was.id) {
+                None => {
+                    self.drop_dependents_of_attribute(old, was, cascading.contains(&was.id))?;
+                    dropped.push(was.id);
+                }
+                Some(is) if is.ty != was.ty => self.check_queries_over(old.id, was.id, &was.name)?,
+                Some(is) if is.name != was.name => {
+                    names.extend([was.name.as_str(), is.name.as_str()]);
+                    renamed = Some(Renaming::Column { table: old.id, column: is.id, name: &is.name });
+                }
+                Some(_) => {}
+            }
+        }
+        let meanings = self.pin_names(old.id, &names)?;
+        let views = renamed.map(|change| self.rename_in_views(self.views_with(old), change)).transpose()?;
+        self.drop_aliases(&meanings, &dropped)?;
+        self.put_type(TypeDescriptor { kind: TypeKind::Composite(result.clone()), ..old.clone() })?;
+        if let Some(views) = views {
+            self.renew_users(&before, old.id)?;
+            self.put_views(views)?;
+        }
+        self.follow_fields(&before, old.id)?;
+        self.check_meanings(&meanings)
+    }
+
+    /// Views that name a type, or get values of it from a table or a function.
     fn views_with(&self, ty: &TypeDescriptor) -> Vec<DescriptorId> {
         let concerned = self.catalog().containers_of(ty.database, ty.id);
         let mut views: Vec<DescriptorId> = concerned.into_iter().flat_map(|id| self.views_over(id)).collect();
+        views.extend(self.views_using(ty.id));
         views.sort_unstable();
         views.dedup();
         views

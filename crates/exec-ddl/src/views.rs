@@ -63,9 +63,24 @@ impl Ddl<'_> {
         self.users_of(id).tables().filter(names).map(|view| view.id).collect()
     }
 
-    /// Views that read a column of a table or view.
+    /// Views that name a column or an attribute, and the views over these.
     pub(super) fn views_over_column(&self, id: DescriptorId, column: ColumnId) -> Vec<DescriptorId> {
-        self.views_where(id, |query| query.reads.contains(&(id, column)))
+        let _search = self.catalog().search(id);
+        let names = |view: &&Arc<TableDescriptor>| {
+            view.id != id
+                && self.with_view_text(view, |text| text.columns().contains(&(id, column))) == Some(true)
+        };
+        let direct: Vec<DescriptorId> =
+            self.users_of(id).tables().filter(names).map(|view| view.id).collect();
+        if direct.is_empty() {
+            return direct;
+        }
+        let mut all =
+            self.views_where(id, |query| query.depends_on.iter().any(|(it, _)| direct.contains(it)));
+        all.extend(direct);
+        all.sort_unstable();
+        all.dedup();
+        all
     }
 
     fn views_where(&self, id: DescriptorId, reads: impl Fn(&sql::plan::Query) -> bool) -> Vec<DescriptorId> {

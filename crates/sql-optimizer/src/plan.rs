@@ -48,8 +48,6 @@ pub struct Query {
     pub ctes: Vec<Arc<Cte>>,
     /// Tables that the plan relies on, with their versions: the plan is stale if one has changed.
     pub depends_on: Vec<(DescriptorId, u64)>,
-    /// Columns of these tables that the text of the statement names.
-    pub reads: Vec<(DescriptorId, catalog::ColumnId)>,
     /// It writes or locks.
     pub writes: bool,
     /// The query before it was optimised, for [`Query::custom_plan`].

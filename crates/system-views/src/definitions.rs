@@ -145,7 +145,8 @@ impl<'a> Reader<'a> {
     /// The condition of a policy, or the standard body of a routine.
     pub fn definition(&self, stored: sql::StoredDefinition<'_>) -> String {
         let catalog = SessionCatalog { rights: None, ..self.catalog.clone() };
-        stored.shown(&catalog, &self.bind_context(), &|name| self.visible(name))
+        let member = |id: DescriptorId| super::extensions::member_name(self.catalog, id.0);
+        stored.shown(&catalog, &self.bind_context(), &|name| self.visible(name), &member)
     }
 
     /// The number of the users' routines that a name without a schema finds.

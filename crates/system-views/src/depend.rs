@@ -356,7 +356,9 @@ impl Edges<'_> {
             }
         }
         for (table, column) in columns.into_iter().filter(|(table, _)| table.0 >= FIRST_USER_ID) {
-            self.push(from, Object(CLASS, table, column), NORMAL);
+            let composite = self.ctx.catalog.snapshot.type_by_id(table).and_then(|ty| ty.composite());
+            let relation = composite.map_or(table, |composite| composite.relation);
+            self.push(from, Object(CLASS, relation, column), NORMAL);
         }
         self.constraints(from, text.constraints());
     }

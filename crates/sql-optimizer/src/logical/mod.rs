@@ -16,7 +16,7 @@ pub use same::{same_aggregate, same_subquery, same_window_call};
 
 use std::sync::Arc;
 
-use catalog::{CatalogView, ColumnId, DescriptorId, IndexDescriptor, IndexExprs, IndexId, TableDescriptor};
+use catalog::{CatalogView, DescriptorId, IndexDescriptor, IndexExprs, IndexId, TableDescriptor};
 use datum::{ColumnType, Result, Type};
 use smol_str::SmolStr;
 use sql_eval::Expr;
@@ -49,8 +49,6 @@ pub struct BoundQuery {
     pub rel: Rel,
     pub params: Vec<Type>,
     pub depends: Vec<(DescriptorId, u64)>,
-    /// Columns that the text names.
-    pub reads: Vec<(DescriptorId, ColumnId)>,
     pub special_indexes: Vec<SpecialIndex>,
     pub writes: bool,
     pub bind_stored: BindStored,

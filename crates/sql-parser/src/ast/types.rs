@@ -31,8 +31,15 @@ pub struct RangeOptions {
 pub enum AlterAttribute {
     /// ADD ATTRIBUTE
     Add(ColumnDef),
-    /// DROP ATTRIBUTE, and whether it has IF EXISTS.
-    Drop(Name, bool),
+    /// DROP ATTRIBUTE
+    Drop {
+        /// The attribute.
+        name: Name,
+        /// IF EXISTS.
+        if_exists: bool,
+        /// CASCADE.
+        cascade: bool,
+    },
     /// ALTER ATTRIBUTE … TYPE
     SetType(Name, TypeName),
     /// RENAME ATTRIBUTE … TO …

@@ -112,7 +112,7 @@ impl Parser<'_> {
             AlterAttribute::Add(self.attribute()?)
         } else if self.eat_all(&[K::DROP, K::ATTRIBUTE]) {
             let if_exists = self.if_exists();
-            AlterAttribute::Drop(self.col_id()?, if_exists)
+            return Ok(AlterAttribute::Drop { name: self.col_id()?, if_exists, cascade: self.cascade() });
         } else if self.eat_all(&[K::ALTER, K::ATTRIBUTE]) {
             let name = self.col_id()?;
             self.eat_all(&[K::SET, K::DATA]);

@@ -472,7 +472,6 @@ impl Binder<'_> {
             }
             Expr::Const(Datum::Text(text), Type::Unknown) => {
                 if let Type::Enum(found) = to.ty {
-                    self.note_label(found.definition().oid, pos);
                     self.depend_on_type(DescriptorId(found.definition().oid));
                 }
                 if how == Coercion::Implicit {
@@ -487,6 +486,7 @@ impl Binder<'_> {
                     .literal(&text, to, explicit)
                     .map_err(|e| if is_valid() { e } else { e.at(pos as usize) })?;
                 self.use_search_object(&literal, pos);
+                self.note_labels(&literal, &text, pos);
                 return Ok(Some(literal));
             }
             Expr::Param(i, Type::Unknown) => {

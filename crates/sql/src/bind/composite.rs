@@ -8,7 +8,7 @@ use sql_eval::domains::{as_check_call, check_call};
 
 use super::Binder;
 use super::coerce::Coercion;
-use crate::parse::ast::{Name, Pos};
+use crate::parse::ast::{NO_POS, Name, Pos};
 
 impl Binder<'_> {
     /// `(value).name`
@@ -26,7 +26,7 @@ impl Binder<'_> {
             && let Some((at, (_, ty))) = fields.iter().enumerate().find(|(_, field)| field.0 == name.text)
         {
             self.depend_on_type_of(whole.ty().into());
-            self.note_field(whole.ty(), at, name);
+            self.note_field(whole.ty(), at, name.pos);
             return Ok(Expr::Field(Box::new(whole), at as u32, *ty));
         }
         let message = match ty.ty {
@@ -46,6 +46,8 @@ impl Binder<'_> {
             return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message).at(pos as usize));
         };
         self.depend_on_type_of(whole.ty().into());
+        self.note_field_star(pos, fields.iter().map(|(name, _)| name));
+        (0..fields.len()).for_each(|at| self.note_field(whole.ty(), at, NO_POS));
         let field = |(at, (name, ty)): (u32, &(smol_str::SmolStr, Type))| {
             (name.clone(), Expr::Field(Box::new(whole.clone()), at, *ty))
         };

@@ -187,6 +187,22 @@ impl Binder<'_> {
         Ok(found)
     }
 
+    /// The schema of the routine that the definition has chosen for `row.name`, if its search path does not find that.
+    /// Version 0.5.0 stored this notation, in which the name cannot have a schema.
+    pub(super) fn schema_of_chosen(&self, name: &Name) -> Result<Option<SmolStr>> {
+        let Some(Candidates::Chosen(choices)) = self.own_definition().map(|it| &it.candidates) else {
+            return Ok(None);
+        };
+        if !self.routines_named(std::slice::from_ref(name))?.is_empty() {
+            return Ok(None);
+        }
+        let mut chosen = choices.objects.iter().filter_map(|id| self.catalog.routine_by_id(*id));
+        let routine = chosen.find(|routine| routine.name == name.text.as_str());
+        Ok(routine
+            .and_then(|it| self.catalog.schema_by_id(it.schema))
+            .map(|schema| SmolStr::new(&schema.name)))
+    }
+
     /// Binds a call. In an older definition, the routines of one more rank count as long as none fits.
     pub(super) fn preferring<T>(
         &mut self,

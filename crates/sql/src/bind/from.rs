@@ -144,7 +144,6 @@ impl Binder<'_> {
         };
         self.depend(&table);
         self.note_object(table.id, name, alias.is_none());
-        let renamed = alias.map_or(0, |alias| alias.columns.len());
         let pos = name.first().map_or(0, |n| n.pos);
         if let RelationKind::View { query, search_path } = &table.kind {
             // The view is checked before the tables in it.
@@ -155,7 +154,7 @@ impl Binder<'_> {
             let mut item = self.item(Some(&SmolStr::new(&table.name)), cols, alias, pos)?;
             item.table = Some(table.id);
             item.schema = self.schema_name(&table);
-            self.note_table(&table, &item, renamed);
+            self.note_table(&table, &item);
             return Ok((rel, vec![item]));
         }
         let table = if only { table } else { table.tree() };
@@ -168,7 +167,7 @@ impl Binder<'_> {
         if alias.is_none() {
             item.schema = self.schema_name(&table);
         }
-        self.note_table(&table, &item, renamed);
+        self.note_table(&table, &item);
         Ok((rel, vec![item]))
     }
 
@@ -367,6 +366,7 @@ impl Binder<'_> {
         let mut lists = calls.iter().map(|call| &call.columns).filter(|list| !list.is_empty()).peekable();
         for ((function, args, types), names) in bound.iter().zip(&names) {
             let written = lists.next_if(|list| list.iter().map(|(name, _)| name.text.as_str()).eq(names));
+            let first = cols.len();
             let mut collations = written.into_iter().flatten().map(|(_, ty)| ty.collation.as_ref());
             for (ty, name) in super::result_types::of_function(function, args, types).into_iter().zip(names) {
                 let ty = if types.len() == 1 { self.set_result(function, args, ty) } else { ty };
@@ -384,6 +384,9 @@ impl Binder<'_> {
                     _ => name.clone(),
                 };
                 cols.push(self.new_col(name, ty));
+            }
+            if let Some(row) = super::result_types::row_of(function, args) {
+                self.note_result_columns(row, &cols[first..]);
             }
         }
         if ordinality {
@@ -604,6 +607,7 @@ impl Binder<'_> {
             }
             for (col, name) in out.iter_mut().zip(&alias.columns) {
                 col.name = name.text.clone();
+                self.note_alias(col.id, name);
             }
         }
         Ok(ScopeItem::new(alias.map(|a| a.name.text.clone()).or_else(|| name.cloned()), out))

@@ -198,6 +198,7 @@ impl Binder<'_> {
             }
             for (col, name) in out_cols.iter_mut().filter(|col| !col.hidden).zip(&alias.columns) {
                 col.name = name.text.clone();
+                self.note_alias(col.id, name);
             }
         }
         let name = alias.map(|a| a.name.text.clone());

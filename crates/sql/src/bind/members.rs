@@ -91,9 +91,11 @@ impl Binder<'_> {
         let needs_precedence = matches!(op.symbol.as_str(), "+" | "-" | "*")
             || (is_comparison && operator.right != ArgType::Exact(Type::Builtin(Builtin::Citext)));
         let written = self.source.get(op.pos as usize..).unwrap_or_default();
-        let is_replaceable =
-            !needs_precedence && (written.starts_with(op.symbol.as_str()) || written.starts_with("!="));
-        self.use_member(operator.oid, is_replaceable.then_some((op.pos, op.pos)));
+        let is_symbol = written.starts_with(op.symbol.as_str()) || written.starts_with("!=");
+        if is_symbol && needs_precedence {
+            self.note_member_operator(operator.oid, op.pos);
+        }
+        self.use_member(operator.oid, (is_symbol && !needs_precedence).then_some((op.pos, op.pos)));
     }
 
     /// Checks that a name finds a member, and records the use. A name with a schema needs USAGE on the schema.

@@ -345,21 +345,6 @@ impl<'a> Binder<'a> {
         attach_all(rel, pending)
     }
 
-    /// Columns of tables that the statement's text names.
-    pub(crate) fn columns_read(&self) -> Vec<(catalog::DescriptorId, catalog::ColumnId)> {
-        let mut out = Vec::new();
-        for (id, _) in &self.seen {
-            for (first, table) in &self.scans {
-                if let Some(column) = id.checked_sub(*first).and_then(|i| table.columns.get(i as usize))
-                    && !out.contains(&(table.id, column.id))
-                {
-                    out.push((table.id, column.id));
-                }
-            }
-        }
-        out
-    }
-
     pub(crate) fn depend(&mut self, table: &TableDescriptor) {
         if table.id.0 < catalog::FIRST_USER_ID && !sql_eval::released::has_relation(table.id.0) {
             self.ctx.session.note_new_feature(&format!("relation {}", table.name));

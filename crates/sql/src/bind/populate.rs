@@ -172,10 +172,9 @@ pub(super) fn is_expanded(
     (name, args, _): &(&'static str, Vec<Expr>, Vec<Type>),
     written: &[ast::TableFunction],
 ) -> bool {
-    let is_composite = |arg: &Expr| arg.ty().innermost().composite().is_some();
     written.iter().any(|function| !function.columns.is_empty())
         || *name == sql_eval::sql_json::table::NAME
-        || matches!(*name, "" | "unnest") && args.iter().any(is_composite)
+        || super::result_types::row_of(name, args).is_some()
 }
 
 pub(super) fn list_required(pos: Pos) -> Error {

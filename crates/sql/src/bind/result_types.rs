@@ -1,5 +1,6 @@
 //! The modifiers of result columns where the bound expression does not show them.
 
+use datum::composite::CompositeType;
 use datum::{ColumnType, Datum, Result, Type};
 use sql_eval::functions::populate;
 use sql_eval::{Expr, routine};
@@ -61,12 +62,17 @@ pub(super) fn of_function(name: &str, args: &[Expr], types: &[Type]) -> Vec<Colu
         _ => Vec::new(),
     };
     let typmod = |at: usize| typmods.get(at).map_or(-1, |typmod| (*typmod).max(-1));
-    let row = match (name, args) {
-        (routine::NAME, _) => args.get(routine::HEADER - 1).and_then(|result| result.ty().composite()),
-        ("" | "unnest", [rows]) => rows.ty().innermost().composite(),
-        _ => None,
-    };
+    let row = row_of(name, args);
     let collation = |at: usize| row?.fields().get(at)?.ty.collation;
     let column = |(at, ty): (usize, &Type)| ColumnType::with_typmod(*ty, typmod(at)).collated(collation(at));
     types.iter().enumerate().map(column).collect()
+}
+
+/// The composite type whose fields are the columns of a function in FROM.
+pub(super) fn row_of(name: &str, args: &[Expr]) -> Option<&'static CompositeType> {
+    match (name, args) {
+        (routine::NAME, _) => args.get(routine::HEADER - 1).and_then(|result| result.ty().composite()),
+        ("" | "unnest", [rows]) => rows.ty().innermost().composite(),
+        _ => None,
+    }
 }

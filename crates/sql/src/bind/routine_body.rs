@@ -36,7 +36,7 @@ pub fn parse_body(routine: &RoutineDescriptor) -> Result<Vec<Parsed>> {
 /// The columns of tables and views in a standard body.
 #[derive(Default)]
 pub struct BodyColumns {
-    /// Those that it reads or writes, also as parts of whole rows.
+    /// Those that it names or writes. A whole row needs none of them.
     pub used: Vec<(DescriptorId, ColumnId)>,
     /// What each name of a column means, as in [`crate::ViewText::meanings`].
     pub meanings: Vec<Option<(DescriptorId, ColumnId)>>,
@@ -56,7 +56,8 @@ pub fn columns_in_body(
     if !routine.has_standard_body {
         return Ok(BodyColumns::default());
     }
-    let (text, used) = bind_stored_body(routine, Definition::of_body(routine), catalog, context)?;
+    let (text, mut used) = bind_stored_body(routine, Definition::of_body(routine), catalog, context)?;
+    used.extend(text.columns());
     Ok(BodyColumns { used, meanings: text.meanings(), constraints: text.constraints().clone() })
 }
 
@@ -72,7 +73,7 @@ pub fn body_text<'t>(
     bind_stored_body(routine, Definition::of_body(routine), catalog, context).map(|it| it.0)
 }
 
-/// The names in a standard body of the catalog, and the columns that it uses.
+/// The names in a standard body of the catalog, and the columns that it writes.
 pub(super) fn bind_stored_body<'t>(
     routine: &'t RoutineDescriptor,
     definition: Definition,
@@ -80,14 +81,14 @@ pub(super) fn bind_stored_body<'t>(
     context: &BindContext<'_>,
 ) -> Result<(ViewText<'t>, Vec<(DescriptorId, ColumnId)>)> {
     let body = bind_body(routine, &parse_body(routine)?, Some(Box::new(definition)), catalog, context)?;
-    Ok((ViewText { text: &routine.body, mentions: body.mentions }, body.used))
+    Ok((ViewText { text: &routine.body, mentions: body.mentions }, body.written))
 }
 
 /// What the statements of a standard body name and need.
 #[derive(Default)]
 struct BoundBody {
     mentions: Box<Mentions>,
-    used: Vec<(DescriptorId, ColumnId)>,
+    written: Vec<(DescriptorId, ColumnId)>,
     depends_on: Vec<DescriptorId>,
 }
 
@@ -130,10 +131,9 @@ fn bind_body(
             drop(binder.result(ExpectedResult { routine, ty, columns: columns.as_deref() }, Some(&actual)));
         }
         body.depends_on.extend(query.depends.iter().chain(&binder.depends).map(|(id, _)| *id));
-        body.used.extend(query.reads.iter().copied());
         for used in &binder.uses.tables {
             let columns = used.on_columns.iter().flat_map(|(_, columns)| columns);
-            body.used.extend(columns.map(|column| (used.table, *column)));
+            body.written.extend(columns.map(|column| (used.table, *column)));
         }
         (body.mentions, definition, cols) =
             (binder.mentions.unwrap_or_default(), binder.definition, query.cols);

@@ -313,7 +313,7 @@ impl Binder<'_> {
             table.columns.iter().map(|column| self.new_col(&column.name, column.ty)).collect();
         let mut item = Binder::table_item(&table.name, None, table, &ids);
         item.schema = self.schema_name(table);
-        self.note_table(table, &item, 0);
+        self.note_table(table, &item);
         self.levels.push(Level { clause: Clause::Policy, opaque: true, items: vec![item], ..Level::new() });
         let outer = (std::mem::take(&mut self.cte_scope), std::mem::replace(&mut self.lateral, false));
         let condition = self.expr(expr).and_then(|bound| self.coerce_bool(bound, expr.pos, "POLICY"));

@@ -367,7 +367,7 @@ impl Binder<'_> {
             }
             if let Some(id) = found {
                 self.seen.push((id, pos));
-                self.note_column(id, column.pos);
+                self.note_column(id, column);
                 self.note_bare(id, column);
                 return Ok(Referent::Column(id));
             }
@@ -462,7 +462,7 @@ impl Binder<'_> {
                 }
                 let id = hit.id;
                 self.seen.push((id, pos));
-                self.note_column(id, column.pos);
+                self.note_column(id, column);
                 return Ok(Referent::Column(id));
             }
             invisible |= level.items.iter().any(|i| i.name.as_ref() == Some(&table.text));

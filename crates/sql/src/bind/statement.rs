@@ -306,7 +306,6 @@ impl Binder<'_> {
         }
         self.note_functions(&rel);
         self.apply_collations(&mut rel)?;
-        let reads = self.columns_read();
         let special_indexes = self.special_indexes();
         Ok(BoundQuery {
             cols: std::mem::take(&mut self.cols),
@@ -314,7 +313,6 @@ impl Binder<'_> {
             rel,
             params,
             depends: std::mem::take(&mut self.depends),
-            reads,
             special_indexes,
             writes: self.writes,
             bind_stored: BindStored { expr: bind_table_expr, index: bind_index },

@@ -73,21 +73,28 @@ impl<'t> StoredDefinition<'t> {
     }
 
     /// The text for users. Where they could find another function than the definition does, a call fits exactly.
-    /// `visible` counts the routines of a name in their search path.
+    /// `visible` counts the routines of a name in their search path, and `member` gives the name under which it finds a
+    /// member of an extension.
     pub fn shown(
         self,
         catalog: &dyn CatalogView,
         context: &BindContext<'_>,
         visible: &dyn Fn(&str) -> usize,
+        member: &dyn Fn(DescriptorId) -> Option<String>,
     ) -> String {
         let definition = (!self.is_deparsed()).then(|| self.definition(catalog));
         let bound = definition.and_then(|definition| self.bind(definition, catalog, context).ok());
-        let exact = bound.and_then(|bound| bound.with_exact_calls(visible).ok());
+        let routine = |id: DescriptorId| {
+            let routine = catalog.routine_by_id(id).filter(|_| id.0 >= catalog::FIRST_USER_ID)?;
+            Some(qualified(&catalog.schema_by_id(routine.schema)?.name, &routine.name))
+        };
+        let name = |id: DescriptorId| member(id).or_else(|| routine(id));
+        let exact = bound.and_then(|bound| bound.for_reader(&name, visible).ok());
         Choices::unmarked(exact.as_deref().unwrap_or(self.text())).to_owned()
     }
 
     fn is_deparsed(self) -> bool {
-        matches!(self, StoredDefinition::Policy(text, ..) if is_deparsed(text))
+        matches!(self, StoredDefinition::Policy(text, ..) if is_deparsed(text) && Choices::of_text(text).is_none())
     }
 
     fn definition(self, catalog: &dyn CatalogView) -> Definition {

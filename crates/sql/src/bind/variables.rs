@@ -148,6 +148,7 @@ impl<'a> Binder<'a> {
             let message = "record type has not been registered";
             return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message));
         };
+        self.note_field_star(e.pos, fields.iter().map(|(name, _)| name));
         let field = |name: &smol_str::SmolStr| {
             let name = Name { text: name.clone(), pos: e.pos };
             ast::Expr { kind: ExprKind::Field(Box::new(record.clone()), name), pos: e.pos }

@@ -15,14 +15,15 @@ use datum::datetime::TimeZone;
 use datum::{ColumnType, Error, Result, Type};
 use smol_str::SmolStr;
 
-use self::bodies::is_returned;
+use self::auxiliaries::operator_edits;
 use self::calls::CallSite;
+use self::extents::{index_at, item_end};
 use super::Binder;
 use super::definition::Definition;
 use super::from::without_position;
 use super::scope::{Clause, ScopeCol, ScopeItem};
 use crate::BindContext;
-use crate::deparse::{quote_identifier, quote_string};
+use crate::deparse::quote_identifier;
 use crate::logical::ColId;
 use crate::parse::ast::{ExprKind, NO_POS, Name, Pos, SetExpr};
 use crate::parse::lexer::{Tok, Token, tokens};
@@ -30,8 +31,11 @@ use crate::parse::lexer::{Tok, Token, tokens};
 mod auxiliaries;
 mod bodies;
 mod calls;
+mod extents;
 mod joins;
+mod labels;
 pub(super) mod literals;
+pub(super) mod rows;
 
 /// What is renamed.
 #[derive(Clone, Copy, Debug)]
@@ -84,18 +88,26 @@ pub(crate) struct Mentions {
     stars: Vec<(Pos, String)>,
     /// Tables in FROM, and types: where the name begins and where its last part does; whether it has no alias.
     objects: Vec<(DescriptorId, Pos, Pos, bool)>,
-    /// Columns: the last part of the name.
+    /// `(row).*`, and `parameter.*`, with their fields.
+    field_stars: BTreeMap<Pos, Vec<SmolStr>>,
+    /// Columns: the last part of the name. Those of a `*` have no position.
     columns: Vec<(ColId, Pos)>,
+    /// The new names of columns in `t (a, b)`.
+    aliases: Vec<(ColId, Name)>,
+    /// The columns that are called by such a name.
+    aliased: BTreeSet<Pos>,
+    /// Whole rows as values: their first columns, and the names of their tables.
+    rows: Vec<(ColId, Pos)>,
     /// Columns that a join is made over by name.
     merged: Vec<ColId>,
-    /// What the columns of tables in FROM are; those without that an alias has renamed.
+    /// What the columns in FROM are: those of tables, and the fields of the rows that functions return.
     known: BTreeMap<ColId, (DescriptorId, ColumnId)>,
-    /// Items of select lists that are only such a name.
+    /// The columns, fields and calls that give their names to items of select lists.
     outputs: Vec<Pos>,
     /// The letters N of `N'…'`.
     national_strings: BTreeSet<Pos>,
-    /// Literals of enums.
-    labels: Vec<(u32, Pos)>,
+    /// Literals with values of enums.
+    labels: Vec<labels::EnumLiteral>,
     /// Literals of regclass that name a sequence.
     sequences: Vec<(DescriptorId, Pos)>,
     /// The tables and views that literals of regclass name.
@@ -108,7 +120,9 @@ pub(crate) struct Mentions {
     unnamed: Vec<DescriptorId>,
     /// Users' operators, each as `OPERATOR(schema.symbol)`.
     operators: BTreeMap<Pos, String>,
-    /// Those of them that have overloads, with the conversions of their operands.
+    /// The OIDs of operators of extensions that need parentheses if they get a schema.
+    member_operators: BTreeMap<Pos, DescriptorId>,
+    /// The users' operators that have overloads, with the conversions of their operands.
     operands: BTreeMap<Pos, Vec<Option<calls::ArgumentCast>>>,
     /// Literals that name a user's text search configuration or dictionary.
     search_objects: Vec<(DescriptorId, Pos)>,
@@ -126,7 +140,7 @@ pub(crate) struct Mentions {
     recent_calls: BTreeSet<Pos>,
     /// Calls, by the last parts of their names.
     calls: BTreeMap<Pos, CallSite>,
-    /// Those of them whose names are also those of columns or of items in FROM.
+    /// Those of them whose names are also those of items in FROM.
     naming_calls: BTreeSet<Pos>,
     /// Range types whose constructors it calls, and routines that literals name.
     chosen: Vec<DescriptorId>,
@@ -163,7 +177,7 @@ impl Mentions {
     ) -> Result<String> {
         let tokens = tokens(text)?;
         let ([mut edits, last], _) = self.exact_calls(text, &tokens, &|call| self.is_contested(call), name);
-        edits.extend(self.operator_edits(text, &tokens)?);
+        edits.extend(operator_edits(text, &tokens, &self.operators)?);
         edits.extend(self.star_edits(text)?);
         edits.extend(self.object_edits(text, &tokens, name));
         edits.extend(self.value_edits(text, &tokens, None));
@@ -185,7 +199,14 @@ impl Mentions {
     /// See [`ViewText::meanings`].
     pub(crate) fn meanings(&self) -> Vec<Option<(DescriptorId, ColumnId)>> {
         let named = self.columns.iter().map(|(id, _)| id).chain(&self.merged);
-        named.map(|id| self.known.get(id).copied()).collect()
+        let fields = self.fields.iter().map(|(table, column, _)| Some((*table, *column)));
+        named.map(|id| self.known.get(id).copied()).chain(fields).collect()
+    }
+
+    /// Keeps the name of the item of a select list, if the token that is replaced has given it that.
+    fn alias_edit(&self, text: &str, tokens: &[Token], name: &Token) -> Option<Edit> {
+        let end = self.outputs.contains(&name.pos).then(|| item_end(tokens, name.pos))?? as usize;
+        Some((end..end, format!(" AS {}", source(text, name))))
     }
 
     fn object_edits(
@@ -194,12 +215,29 @@ impl Mentions {
         tokens: &[Token],
         name: &dyn Fn(DescriptorId) -> Option<String>,
     ) -> Vec<Edit> {
-        let edit = |(id, first, last, _): &(DescriptorId, Pos, Pos, bool)| {
-            let end = tokens.iter().find(|token| token.pos == *last)?.end as usize;
-            // In `t.f`, the function cannot have a schema.
-            (!follows_dot(text, tokens, *first)).then(|| Some((*first as usize..end, name(*id)?)))?
+        let (mut out, mut field_calls) = (Vec::new(), BTreeMap::new());
+        for (id, first, last, _) in &self.objects {
+            let Some(token) = tokens.iter().find(|token| token.pos == *last) else { continue };
+            if follows_dot(text, tokens, *first) {
+                field_calls.insert(*last, *id);
+            } else {
+                out.extend(name(*id).map(|name| (*first as usize..token.end as usize, name)));
+            }
+        }
+        // In `(t).f.g`, the last call is the outermost.
+        for (pos, id) in field_calls.into_iter().rev() {
+            out.extend(rows::field_call_edits(text, tokens, pos, name(id)).into_iter().flatten());
+        }
+        out
+    }
+
+    /// `f() AS t(a, b)` for `f() AS t`.
+    fn function_column_edits(&self, tokens: &[Token]) -> Vec<Edit> {
+        let edit = |token: &Token| {
+            let end = token.end as usize;
+            self.function_columns.get(&token.pos).map(|list| (end..end, list.clone()))
         };
-        self.objects.iter().filter_map(edit).collect()
+        tokens.iter().filter_map(edit).collect()
     }
 
     fn star_edits(&self, text: &str) -> Result<Vec<Edit>> {
@@ -230,17 +268,15 @@ impl Mentions {
         match change {
             Renaming::Column { table, column, name } => {
                 let is_it = |id: &ColId| self.known.get(id) == Some(&(table, column));
-                if self.merged.iter().any(is_it) {
+                if self.merged.iter().any(|id| is_it(id) && !self.has_alias(*id)) {
                     return Err(Error::unsupported("renaming a column that a view joins by name"));
                 }
-                let fields = self.fields.iter().filter(|it| (it.0, it.1) == (table, column)).map(|it| &it.2);
-                for pos in self.columns.iter().filter(|(id, _)| is_it(id)).map(|it| &it.1).chain(fields) {
-                    let token = at(*pos)?;
-                    let mut new = quote_identifier(name);
-                    if self.outputs.contains(pos) && !is_returned(&tokens, *pos) {
-                        new = format!("{new} AS {}", source(text, &token));
-                    }
-                    out.push((token.pos as usize..token.end as usize, new));
+                let fields = self.fields.iter().filter(|it| (it.0, it.1) == (table, column)).map(|it| it.2);
+                let named = self.columns.iter().filter(|(id, _)| is_it(id)).map(|it| it.1).chain(fields);
+                for pos in named.filter(|pos| *pos != NO_POS && !self.aliased.contains(pos)) {
+                    let token = at(pos)?;
+                    out.push((token.pos as usize..token.end as usize, quote_identifier(name)));
+                    out.extend(self.alias_edit(text, &tokens, &token));
                 }
             }
             Renaming::Object { id, name } => {
@@ -278,14 +314,7 @@ impl Mentions {
                     }
                 }
             }
-            Renaming::Label { ty, old, name } => {
-                for (_, pos) in self.labels.iter().filter(|(id, _)| *id == ty.0) {
-                    let token = at(*pos)?;
-                    if source(text, &token) == quote_string(old) {
-                        out.push((token.pos as usize..token.end as usize, quote_string(name)));
-                    }
-                }
-            }
+            Renaming::Label { ty, old, name } => out.extend(self.label_edits(text, &tokens, ty, (old, name))),
         }
         // Text that is bound twice is recorded twice.
         out.sort_by_key(|(range, _)| (range.start, range.end));
@@ -368,6 +397,11 @@ impl<'t> ViewText<'t> {
         Ok(ViewText { text, mentions: binder.mentions.take().unwrap_or_default() })
     }
 
+    /// The text as it is stored.
+    pub fn text(&self) -> &'t str {
+        self.text
+    }
+
     pub(super) fn calls(&self) -> impl Iterator<Item = &CallSite> {
         self.mentions.calls.values()
     }
@@ -386,7 +420,7 @@ impl<'t> ViewText<'t> {
 
     /// Tables, views, sequences and types, those of literals too.
     pub fn objects(&self) -> BTreeSet<DescriptorId> {
-        let literals = self.mentions.labels.iter().map(|(ty, _)| DescriptorId(*ty));
+        let literals = self.mentions.labels.iter().flat_map(|literal| &literal.enums).copied();
         self.mentions
             .objects
             .iter()
@@ -413,13 +447,19 @@ impl<'t> ViewText<'t> {
         &self.mentions.origins
     }
 
-    /// Columns of tables and views.
+    /// The columns of tables and views, and the attributes of types, that it names.
     pub fn columns(&self) -> BTreeSet<(DescriptorId, ColumnId)> {
-        let named = self.mentions.columns.iter().map(|(id, _)| id).chain(&self.mentions.merged);
-        named.filter_map(|id| self.mentions.known.get(id).copied()).collect()
+        self.meanings().into_iter().flatten().collect()
     }
 
-    /// The column that each name in the text means, if that is one of a table or view.
+    /// Whether it names a table, a view or a type, or reads the fields of its rows.
+    pub fn uses(&self, id: DescriptorId) -> bool {
+        self.objects().contains(&id)
+            || self.mentions.known.values().any(|(table, _)| *table == id)
+            || self.mentions.fields.iter().any(|(table, ..)| *table == id)
+    }
+
+    /// The column that each name in the text means, if that is one of a table, a view or a type.
     pub fn meanings(&self) -> Vec<Option<(DescriptorId, ColumnId)>> {
         self.mentions.meanings()
     }
@@ -437,7 +477,7 @@ impl<'t> ViewText<'t> {
             }
         }
         let tokens = tokens(self.text)?;
-        edits.extend(self.mentions.parameter_edits(&tokens, names));
+        edits.extend(self.mentions.parameter_edits(self.text, &tokens, names));
         for token in tokens {
             if let Some((name, number)) = self.mentions.grouped_outputs.get(&token.pos)
                 && names.contains(&name.as_str())
@@ -462,6 +502,9 @@ impl<'t> ViewText<'t> {
     ) -> Result<String> {
         let (text, mentions, tokens) = (self.text, &self.mentions, tokens(self.text)?);
         let ([mut edits, last], cast) = mentions.unclear_edits(text, &tokens, visible, name)?;
+        let [opening, closing] = mentions.member_operator_edits(text, &tokens, name)?;
+        let last = [closing, last].concat();
+        edits.extend(opening);
         edits.extend(mentions.object_edits(text, &tokens, name));
         edits.extend(mentions.name_edits(text, &tokens, name));
         edits.extend(mentions.value_edits(text, &tokens, Some(zone)));
@@ -474,10 +517,19 @@ impl<'t> ViewText<'t> {
         Ok(if crate::parse::parse_query(&explained).is_ok() { explained } else { named })
     }
 
-    /// The text in which the calls fit exactly that are unclear to a reader.
-    pub(super) fn with_exact_calls(&self, visible: &dyn Fn(&str) -> usize) -> Result<String> {
-        let (edits, _) = self.mentions.unclear_edits(self.text, &tokens(self.text)?, visible, &|_| None)?;
-        Ok(splice(self.text, 0..self.text.len(), edits.concat()))
+    /// The text as it is written, but with the names that `name` gives, and with calls that fit exactly where they are
+    /// unclear to a reader.
+    pub(super) fn for_reader(
+        &self,
+        name: &dyn Fn(DescriptorId) -> Option<String>,
+        visible: &dyn Fn(&str) -> usize,
+    ) -> Result<String> {
+        let (text, mentions, tokens) = (self.text, &self.mentions, tokens(self.text)?);
+        let ([first, last], _) = mentions.unclear_edits(text, &tokens, visible, &|_| None)?;
+        let [opening, closing] = mentions.member_operator_edits(text, &tokens, name)?;
+        let (objects, literals) =
+            (mentions.object_edits(text, &tokens, name), mentions.name_edits(text, &tokens, name));
+        Ok(splice(text, 0..text.len(), [first, opening, objects, literals, closing, last].concat()))
     }
 
     /// `t.a` for `a`, `(t.a)::numeric` where it is compared with a numeric, `'x'::text` for `'x'`. The operands at
@@ -516,10 +568,7 @@ impl<'t> ViewText<'t> {
             (pos as usize..pos as usize, format!("{}.", quote_identifier(&owner)))
         };
         out.extend(bare.into_iter().map(prefix));
-        for token in tokens {
-            let end = token.end as usize;
-            out.extend(mentions.function_columns.get(&token.pos).map(|list| (end..end, list.clone())));
-        }
+        out.extend(mentions.function_column_edits(tokens));
         out
     }
 
@@ -596,7 +645,17 @@ impl<'t> PolicyText<'t> {
         let ViewText { text, mentions } = &self.names;
         let mut edits = mentions.edits(text, change)?;
         let tokens = tokens(text)?;
-        for (_, pos) in mentions.columns.iter().filter(|(id, _)| self.own.contains(id)) {
+        let is_own = |(id, pos): &&(ColId, Pos)| self.own.contains(id) && *pos != NO_POS;
+        if let Renaming::Object { id, name } = change
+            && id == self.table
+        {
+            let name = last_part(name)?;
+            for (_, pos) in mentions.rows.iter().filter(is_own) {
+                let token = tokens.get(index_at(&tokens, *pos));
+                edits.extend(token.map(|token| (token.pos as usize..token.end as usize, name.to_owned())));
+            }
+        }
+        for (_, pos) in mentions.columns.iter().filter(is_own) {
             // The policy's own table stands in no FROM, where an alias could keep its old name.
             let column = tokens.partition_point(|token| token.pos < *pos);
             let qualifiers =
@@ -625,15 +684,6 @@ impl Binder<'_> {
         self.mentions.is_some() && self.views.depth == 0 && !self.stored_text
     }
 
-    /// The field of a row at this index.
-    pub(super) fn note_field(&mut self, row: Type, at: usize, name: &Name) {
-        if let Some(mentions) = self.noted().filter(|_| name.pos != NO_POS)
-            && let Some(field) = row.composite().and_then(|row| row.fields().get(at))
-        {
-            mentions.fields.extend(catalog::user_type_id(row.into()).map(|ty| (ty, field.id, name.pos)));
-        }
-    }
-
     /// A member of an extension, and the first and last part of its name.
     pub(super) fn note_member(&mut self, extension: DescriptorId, oid: u32, name: Option<(Pos, Pos)>) {
         if let Some(mentions) = self.noted() {
@@ -643,9 +693,12 @@ impl Binder<'_> {
         }
     }
 
-    pub(super) fn note_column(&mut self, id: ColId, pos: Pos) {
+    pub(super) fn note_column(&mut self, id: ColId, name: &Name) {
         if let Some(mentions) = self.noted() {
-            mentions.columns.push((id, pos));
+            mentions.columns.push((id, name.pos));
+            if mentions.aliases.iter().any(|(own, alias)| *own == id && alias.text == name.text) {
+                mentions.aliased.insert(name.pos);
+            }
         }
     }
 
@@ -713,17 +766,9 @@ impl Binder<'_> {
         }
     }
 
-    pub(super) fn note_output(&mut self, name: &[Name]) {
-        if let (Some(mentions), Some(last)) = (self.noted(), name.last()) {
-            mentions.outputs.push(last.pos);
-        }
-    }
-
-    pub(super) fn note_label(&mut self, ty: u32, pos: Pos) {
-        if let Some(mentions) = self.noted()
-            && pos != NO_POS
-        {
-            mentions.labels.push((ty, pos));
+    pub(super) fn note_output(&mut self, name: Option<&Name>) {
+        if let Some(mentions) = self.noted() {
+            mentions.outputs.extend(name.map(|name| name.pos));
         }
     }
 
@@ -739,10 +784,10 @@ impl Binder<'_> {
         }
     }
 
-    /// Records a table of FROM. Its columns have their own names, except the first few if an alias renames them.
-    pub(super) fn note_table(&mut self, table: &TableDescriptor, item: &ScopeItem, renamed: usize) {
+    /// Records a table of FROM.
+    pub(super) fn note_table(&mut self, table: &TableDescriptor, item: &ScopeItem) {
         if let Some(mentions) = self.noted() {
-            let columns = item.cols.iter().zip(&table.columns).skip(renamed);
+            let columns = item.cols.iter().zip(&table.columns);
             mentions.known.extend(columns.map(|(col, column)| (col.id, (table.id, column.id))));
         }
     }
@@ -762,5 +807,6 @@ impl Binder<'_> {
         if let Some(mentions) = self.noted() {
             mentions.stars.push((pos, names.join(", ")));
         }
+        self.note_listed(cols);
     }
 }

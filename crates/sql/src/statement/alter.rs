@@ -194,6 +194,8 @@ pub enum AlterType {
         result: catalog::CompositeDescriptor,
         /// Notices about attributes that do not exist.
         skipped: Vec<String>,
+        /// The attributes that are dropped with CASCADE.
+        cascading: Vec<catalog::ColumnId>,
     },
     /// A change of a domain's default or constraints.
     Domain(AlterDomain),

@@ -73,7 +73,7 @@ impl Binder<'_> {
         let about =
             |name: &Name, what: &str| format!("column \"{}\" of relation \"{}\" {what}", name.text, ty.name);
         let missing = |name: &Name| Error::new(sqlstate::UNDEFINED_COLUMN, about(name, "does not exist"));
-        let mut skipped = Vec::new();
+        let (mut skipped, mut cascading) = (Vec::new(), Vec::new());
         for action in actions {
             let position = |name: &Name| result.fields.iter().position(|field| field.name == name.text);
             if let AlterAttribute::Add(ast::ColumnDef { name, .. }) | AlterAttribute::Rename(_, name) = action
@@ -83,10 +83,11 @@ impl Binder<'_> {
             }
             match action {
                 AlterAttribute::Add(def) => self.add_attribute(&mut result, def)?,
-                AlterAttribute::Drop(name, if_exists) => match position(name) {
+                AlterAttribute::Drop { name, if_exists, cascade } => match position(name) {
                     Some(at) => {
                         let dropped = result.fields.remove(at);
                         result.comments.retain(|(id, _)| *id != dropped.id);
+                        cascading.extend(cascade.then_some(dropped.id));
                     }
                     None if *if_exists => skipped.push(about(name, "does not exist, skipping")),
                     None => return Err(missing(name)),
@@ -102,7 +103,7 @@ impl Binder<'_> {
                 }
             }
         }
-        Ok(AlterType::Attributes { result, skipped })
+        Ok(AlterType::Attributes { result, skipped, cascading })
     }
 
     /// The type that DROP TYPE or DROP DOMAIN names, if it exists.

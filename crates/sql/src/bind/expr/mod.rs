@@ -17,6 +17,7 @@ use self::compare::present_row;
 use super::Binder;
 use super::coerce::Coercion;
 use super::scope::Referent;
+use super::view_text::rows::can_be_listed;
 use crate::parse::ast::{self, AnyRight, ExprKind, Name, OpName, Pos, SqlValue};
 use crate::stack::with_stack;
 
@@ -135,7 +136,10 @@ impl Binder<'_> {
         };
         Ok(match referent {
             Referent::Column(id) => self.column(id),
-            Referent::Row(row) => self.row_value(&row),
+            Referent::Row(row) => {
+                self.note_whole_row(&row, name);
+                self.row_value(&row)
+            }
             Referent::Ctid(key) => self.ctid(key, pos)?,
             Referent::TableOid(table, absent) => {
                 self.unless_absent(Expr::Const(Datum::Oid(table.0), Type::Oid), &absent)
@@ -145,10 +149,14 @@ impl Binder<'_> {
 
     /// A call of the user's function of this name for a row. `None` if there is no such function.
     fn computed_field(&mut self, row: ast::Expr, name: &Name) -> Result<Option<Expr>> {
-        if self.routines_in_path(std::slice::from_ref(name))?.is_empty() {
+        let mut full = vec![name.clone()];
+        if let Some(schema) = self.schema_of_chosen(name)? {
+            full.insert(0, Name { text: schema, pos: name.pos });
+        }
+        if self.routines_in_path(&full)?.is_empty() {
             return Ok(None);
         }
-        let call = ast::FunctionCall::new(vec![name.clone()], vec![ast::Arg { name: None, value: row }]);
+        let call = ast::FunctionCall::new(full, vec![ast::Arg { name: None, value: row }]);
         match self.call(&call, name.pos) {
             Err(error) if error.code() == sqlstate::UNDEFINED_FUNCTION => Ok(None),
             found => found.map(Some),
@@ -161,6 +169,7 @@ impl Binder<'_> {
             return Err(Error::new(sqlstate::SYNTAX_ERROR, "syntax error at or near \"*\"").at(pos as usize));
         }
         let row = self.resolve_star(name, pos)?;
+        self.note_whole_row(&row, name);
         Ok(self.row_value(&row))
     }
 
@@ -205,6 +214,16 @@ impl Binder<'_> {
             if let ExprKind::FieldStar(inner) = &item.kind {
                 let whole = self.expr(inner)?;
                 out.extend(self.all_fields(whole, item.pos)?.into_iter().map(|(_, field)| field));
+                continue;
+            }
+            // In a stored text, the row keeps the fields that it has now.
+            if let ExprKind::Star(name) = &item.kind
+                && self.is_noting()
+                && let Ok(row) = self.resolve_star(name, item.pos)
+                && can_be_listed(row.cols.iter().map(|col| &col.name))
+            {
+                self.note_star(item.pos, &row.cols);
+                out.extend(row.cols.iter().map(|col| self.column(col.id)));
                 continue;
             }
             let bound = self.expr(item)?;

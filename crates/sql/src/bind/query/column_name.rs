@@ -8,6 +8,22 @@ pub(crate) fn column_name(e: &ast::Expr) -> String {
     name_of(e).unwrap_or_else(|| "?column?".to_owned())
 }
 
+/// The column, field or call that gives its name to an output column without an alias.
+pub(super) fn naming(mut e: &ast::Expr) -> Option<&ast::Name> {
+    loop {
+        e = match &e.kind {
+            ExprKind::Column(name) => return name.last(),
+            ExprKind::Field(_, name) => return Some(name),
+            ExprKind::Function(call) => return call.name.last(),
+            ExprKind::Cast(inner, _) | ExprKind::Subscript(inner, _) | ExprKind::Collate(inner, _) => {
+                inner.as_ref()
+            }
+            ExprKind::Case { otherwise, .. } => otherwise.as_deref()?,
+            _ => return None,
+        };
+    }
+}
+
 fn name_of(e: &ast::Expr) -> Option<String> {
     named(e).map(|(name, _)| name)
 }

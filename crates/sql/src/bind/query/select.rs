@@ -5,7 +5,7 @@ use datum::{Error, Result, Type};
 use sql_eval::Expr;
 
 use super::Item;
-use super::column_name::column_name;
+use super::column_name::{column_name, naming};
 use crate::bind::errors::require_equality;
 use crate::bind::scope::{Clause, Level, NamedWindow, PendingSubquery, Referent, SetCall};
 use crate::bind::{Binder, apply_out, attach_all, take_needed};
@@ -397,6 +397,8 @@ impl Binder<'_> {
                     if let ExprKind::Column(name) = &inner.kind
                         && let Ok(Referent::Row(row)) = self.resolve(name, inner.pos)
                     {
+                        self.note_field_star(pos, row.cols.iter().map(|col| &col.name));
+                        self.note_listed(&row.cols);
                         for col in row.cols {
                             out.push(Item { expr: self.column(col.id), name: col.name, pos, hidden: false });
                         }
@@ -407,13 +409,8 @@ impl Binder<'_> {
                         out.push(Item { expr, name, pos, hidden: false });
                     }
                 }
-                kind => {
-                    match (kind, &item.alias) {
-                        (ExprKind::Column(name), None) => self.note_output(name),
-                        (ExprKind::Field(_, name), None) => self.note_output(std::slice::from_ref(name)),
-                        (ExprKind::Function(call), None) => self.note_naming_call(call),
-                        _ => {}
-                    }
+                _ => {
+                    self.note_output(naming(&item.expr).filter(|_| item.alias.is_none()));
                     let expr = self.in_clause(clause, |b| b.expr(&item.expr))?;
                     let name = match &item.alias {
                         Some(alias) => alias.text.clone(),

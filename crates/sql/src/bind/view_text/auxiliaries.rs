@@ -1,6 +1,7 @@
 //! The users' operators, casts and objects of text search in a stored query.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use catalog::{AuxiliaryDescriptor, AuxiliaryKind, DescriptorId};
@@ -15,38 +16,59 @@ use crate::parse::ast::Pos;
 use crate::parse::keywords::K;
 use crate::parse::lexer::{Tok, Token};
 
-impl Mentions {
-    /// Gives each operator its schema. That changes the precedence of `+`, `=` and their like, so `a = b || c` becomes
-    /// `((a) OPERATOR(s.=) (b || c))`. Insertions come first, because other edits can begin at the same place.
-    pub(super) fn operator_edits(&self, text: &str, tokens: &[Token]) -> Result<Vec<Edit>> {
-        let has_symbol =
-            tokens.iter().any(|token| token.tok == Tok::Op && self.operators.contains_key(&token.pos));
-        let spans = if has_symbol { crate::parse::operator_spans(text)? } else { Vec::new() };
-        let mut edits = Vec::new();
-        for (pos, qualified) in &self.operators {
-            let rest = &tokens[tokens.partition_point(|token| token.pos < *pos)..];
-            let [first, next, ..] = rest else { continue };
-            let start = *pos as usize;
-            if first.tok != Tok::Op {
-                let close = rest.iter().find(|token| token.tok == Tok::Punct(b')'));
-                edits.extend(close.map(|close| (start..close.end as usize, qualified.clone())));
-                continue;
-            }
-            let symbol = start..first.end as usize;
-            let Some((_, span)) = spans.iter().find(|(at, _)| at == pos) else {
-                edits.push((symbol, format!(" {qualified} ")));
-                continue;
-            };
-            let parentheses = |is_needed: bool| if is_needed { ("(", ")") } else { ("", "") };
-            let is_quantified =
-                ["any", "all", "some"].iter().any(|word| source(text, next).eq_ignore_ascii_case(word));
-            let (left, right) = (parentheses(span.start < start), parentheses(!is_quantified));
-            edits.push((span.start..span.start, format!("({}", left.0)));
-            edits.push((symbol, format!("{} {qualified} {}", left.1, right.0)));
-            edits.push((span.end..span.end, format!("{})", right.1)));
+/// Gives each operator its schema. That changes the precedence of `+`, `=` and their like, so `a = b || c` becomes
+/// `((a) OPERATOR(s.=) (b || c))`. Insertions come first, because other edits can begin at the same place.
+pub(super) fn operator_edits(
+    text: &str,
+    tokens: &[Token],
+    operators: &BTreeMap<Pos, String>,
+) -> Result<Vec<Edit>> {
+    let has_symbol = tokens.iter().any(|token| token.tok == Tok::Op && operators.contains_key(&token.pos));
+    let spans = if has_symbol { crate::parse::operator_spans(text)? } else { Vec::new() };
+    let mut edits = Vec::new();
+    for (pos, qualified) in operators {
+        let rest = &tokens[tokens.partition_point(|token| token.pos < *pos)..];
+        let [first, next, ..] = rest else { continue };
+        let start = *pos as usize;
+        if first.tok != Tok::Op {
+            let close = rest.iter().find(|token| token.tok == Tok::Punct(b')'));
+            edits.extend(close.map(|close| (start..close.end as usize, qualified.clone())));
+            continue;
         }
-        edits.sort_by_key(|(range, _)| !range.is_empty());
-        Ok(edits)
+        let symbol = start..first.end as usize;
+        let Some((_, span)) = spans.iter().find(|(at, _)| at == pos) else {
+            edits.push((symbol, format!(" {qualified} ")));
+            continue;
+        };
+        let parentheses = |is_needed: bool| if is_needed { ("(", ")") } else { ("", "") };
+        let is_quantified =
+            ["any", "all", "some"].iter().any(|word| source(text, next).eq_ignore_ascii_case(word));
+        let (left, right) = (parentheses(span.start < start), parentheses(!is_quantified));
+        edits.push((span.start..span.start, format!("({}", left.0)));
+        edits.push((symbol, format!("{} {qualified} {}", left.1, right.0)));
+        edits.push((span.end..span.end, format!("{})", right.1)));
+    }
+    edits.sort_by_key(|(range, _)| !range.is_empty());
+    Ok(edits)
+}
+
+impl Mentions {
+    /// [`operator_edits`] for the operators of extensions to which `name` gives a schema. The first edits must precede
+    /// those of the operands, and the second ones follow them.
+    pub(super) fn member_operator_edits(
+        &self,
+        text: &str,
+        tokens: &[Token],
+        name: &dyn Fn(DescriptorId) -> Option<String>,
+    ) -> Result<[Vec<Edit>; 2]> {
+        let qualified = |(pos, id): (&Pos, &DescriptorId)| {
+            name(*id).filter(|name| name.contains('(')).map(|name| (*pos, name.trim().to_owned()))
+        };
+        let operators: BTreeMap<Pos, String> = self.member_operators.iter().filter_map(qualified).collect();
+        let edits = operator_edits(text, tokens, &operators)?;
+        let (opening, closing): (Vec<Edit>, Vec<Edit>) =
+            edits.into_iter().partition(|(_, new)| new.starts_with('('));
+        Ok([opening, closing])
     }
 
     /// The operands that need a cast, because their operator has overloads. One that lies in another comes first.
@@ -153,6 +175,13 @@ impl Binder<'_> {
     pub(crate) fn note_home(&mut self, extension: DescriptorId, pos: Pos) {
         if let Some(mentions) = self.noted() {
             mentions.homes.push((extension, pos));
+        }
+    }
+
+    /// The symbol of an extension's operator that has another precedence than `OPERATOR(…)`.
+    pub(crate) fn note_member_operator(&mut self, oid: u32, pos: Pos) {
+        if let Some(mentions) = self.noted() {
+            mentions.member_operators.insert(pos, DescriptorId(oid));
         }
     }
 

@@ -6,39 +6,23 @@ use sql_eval::Expr;
 use super::{Edit, Mentions};
 use crate::bind::Binder;
 use crate::logical::ColId;
-use crate::parse::ast::{self, ExprKind, Name, Pos};
-use crate::parse::keywords::K;
-use crate::parse::lexer::{Tok, Token};
+use crate::parse::ast::{self, ExprKind, Name};
+use crate::parse::lexer::Token;
 
 impl Mentions {
     /// `$1` for the parameters with these names.
-    pub(super) fn parameter_edits(&self, tokens: &[Token], names: &[&str]) -> Vec<Edit> {
-        let edit = |token: &Token| {
-            let (name, index) = self.parameters.get(&token.pos)?;
-            let alias = if self.outputs.contains(&token.pos) && !is_returned(tokens, token.pos) {
-                format!(" AS {}", crate::deparse::quote_identifier(name))
-            } else {
-                String::new()
-            };
-            let new = format!("${}{alias}", index + 1);
-            names.contains(&name.as_str()).then_some((token.pos as usize..token.end as usize, new))
-        };
-        tokens.iter().filter_map(edit).collect()
-    }
-}
-
-/// Whether a position is in the expression of RETURN, and not in a subquery. That expression cannot have an alias.
-pub(super) fn is_returned(tokens: &[Token], pos: Pos) -> bool {
-    let mut depth = 0;
-    for before in tokens[..tokens.partition_point(|token| token.pos < pos)].iter().rev() {
-        match (before.tok, before.kw) {
-            (Tok::Punct(b')'), _) => depth += 1,
-            (Tok::Punct(b'('), _) if depth > 0 => depth -= 1,
-            (_, K::SELECT | K::RETURNING | K::RETURN) if depth == 0 => return before.kw == K::RETURN,
-            _ => {}
+    pub(super) fn parameter_edits(&self, text: &str, tokens: &[Token], names: &[&str]) -> Vec<Edit> {
+        let mut edits = Vec::new();
+        for token in tokens {
+            if let Some((name, index)) = self.parameters.get(&token.pos)
+                && names.contains(&name.as_str())
+            {
+                edits.push((token.pos as usize..token.end as usize, format!("${}", index + 1)));
+                edits.extend(self.alias_edit(text, tokens, token));
+            }
         }
+        edits
     }
-    false
 }
 
 impl Binder<'_> {
@@ -88,7 +72,7 @@ impl Binder<'_> {
     pub(crate) fn note_parameter(&mut self, written: &ast::Expr, value: &Expr) {
         let ExprKind::Column(name) = &written.kind else { return };
         if let (Expr::Field(row, at, _), [_, .., field]) = (value, name.as_slice()) {
-            self.note_field(row.ty(), *at as usize, field);
+            self.note_field(row.ty(), *at as usize, field.pos);
         }
         let Some(mentions) = self.noted() else { return };
         match name.as_slice() {

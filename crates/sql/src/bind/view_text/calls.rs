@@ -6,7 +6,7 @@ use catalog::{Choices, DescriptorId, FIRST_USER_ID, RoutineType, user_type_id};
 use datum::{ColumnType, Result, Type};
 use smol_str::SmolStr;
 
-use super::bodies::is_returned;
+use super::extents::index_at;
 use super::{Edit, Mentions, source};
 use crate::bind::Binder;
 use crate::bind::definition::is_built_in;
@@ -144,13 +144,15 @@ impl Mentions {
     /// Where a routine gets another name: the columns and tables that are named after its calls keep theirs.
     pub(super) fn call_aliases(&self, text: &str, tokens: &[Token], routine: DescriptorId) -> Vec<Edit> {
         let edit = |pos: &Pos| {
-            self.calls.get(pos).filter(|call| call.routine == Some(routine))?;
-            let (_, close) = arguments(tokens, *pos)?;
-            let name = &tokens[tokens.partition_point(|token| token.pos < *pos)];
-            let alias = format!(" AS {}", source(text, name));
-            (!is_returned(tokens, *pos)).then_some((close.end as usize..close.end as usize, alias))
+            let name = tokens.get(index_at(tokens, *pos))?;
+            if !self.naming_calls.contains(pos) {
+                return self.alias_edit(text, tokens, name);
+            }
+            let end = arguments(tokens, *pos)?.1.end as usize;
+            Some((end..end, format!(" AS {}", source(text, name))))
         };
-        self.naming_calls.iter().filter_map(edit).collect()
+        let calls = self.calls.iter().filter(|(_, call)| call.routine == Some(routine));
+        calls.filter_map(|(pos, _)| edit(pos)).collect()
     }
 }
 
@@ -200,10 +202,9 @@ impl Binder<'_> {
         Some(ArgumentCast { pos, to, shown })
     }
 
-    /// A call that gives its name to a column or to an item of FROM.
+    /// A call that gives its name to an item of FROM.
     pub(crate) fn note_naming_call(&mut self, call: &FunctionCall) {
-        let ends_here = call.over.is_none() && call.filter.is_none() && call.within_group.is_none();
-        if let (Some(mentions), Some(name)) = (self.noted().filter(|_| ends_here), call.name.last()) {
+        if let (Some(mentions), Some(name)) = (self.noted(), call.name.last()) {
             mentions.naming_calls.insert(name.pos);
         }
     }

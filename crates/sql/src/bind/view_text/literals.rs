@@ -27,7 +27,7 @@ pub(crate) struct Reading {
 }
 
 /// The value of a token, if it is a string.
-fn string(text: &str, token: &Token) -> Option<String> {
+pub(super) fn string(text: &str, token: &Token) -> Option<String> {
     matches!(token.tok, Tok::String | Tok::Escape | Tok::UnicodeString | Tok::Dollar)
         .then(|| lexer::string_value(token.tok, source(text, token), token.pos as usize).ok())?
 }
