@@ -24,6 +24,7 @@ use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::{self, Distinct, ExprKind, Name, SetExpr, TableRef};
 
+const LIMITED: &str = "Views containing LIMIT or OFFSET are not automatically updatable.";
 const SINGLE: &str = "Views that do not select from a single table or view are not automatically updatable.";
 
 /// A table that is written, directly or through a view.
@@ -503,10 +504,13 @@ fn simple(query: &ast::Query) -> std::result::Result<(&ast::Select, &[Name], Opt
     if query.with.is_some() {
         return Err("Views containing WITH are not automatically updatable.");
     }
-    let SetExpr::Select(select) = &query.body else {
-        return Err("Views containing UNION, INTERSECT, or EXCEPT are not automatically updatable.");
+    let is_limited = query.limit.is_some() || query.offset.is_some();
+    let select: &ast::Select = match &query.body {
+        SetExpr::Select(select) => select,
+        SetExpr::Query(_) if is_limited => return Err(LIMITED),
+        SetExpr::Query(inner) => return crate::with_stack(|| simple(inner)),
+        _ => return Err("Views containing UNION, INTERSECT, or EXCEPT are not automatically updatable."),
     };
-    let select: &ast::Select = select;
     if !matches!(select.distinct, Distinct::No) {
         return Err("Views containing DISTINCT are not automatically updatable.");
     }
@@ -516,8 +520,8 @@ fn simple(query: &ast::Query) -> std::result::Result<(&ast::Select, &[Name], Opt
     if select.having.is_some() {
         return Err("Views containing HAVING are not automatically updatable.");
     }
-    if query.limit.is_some() || query.offset.is_some() {
-        return Err("Views containing LIMIT or OFFSET are not automatically updatable.");
+    if is_limited {
+        return Err(LIMITED);
     }
     match select.from.as_slice() {
         [TableRef::Relation { sample: Some(_), .. }] => {

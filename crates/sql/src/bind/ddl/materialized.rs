@@ -18,7 +18,8 @@ impl Binder<'_> {
         let refuse = |what| {
             Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("materialized views must not use {what}"))
         };
-        if self.writes {
+        let mut ctes = create.query.with.iter().flat_map(|with| &with.ctes);
+        if ctes.any(|cte| !matches!(cte.body, ast::CteBody::Query(_))) {
             return Err(refuse("data-modifying statements in WITH"));
         }
         let as_view = ast::CreateView {

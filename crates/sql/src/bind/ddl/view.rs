@@ -41,7 +41,7 @@ impl Binder<'_> {
             name = self.new_name(&create.name[create.name.len() - 1..], true)?;
         }
         let temporary = name.schema == SESSION_SCHEMA;
-        if self.writes {
+        if self.ctes.iter().any(|cte| cte.writes) {
             return Err(Error::new(
                 sqlstate::FEATURE_NOT_SUPPORTED,
                 "views must not contain data-modifying statements in WITH",
