@@ -69,7 +69,7 @@ fn require_identifying(table: &TableDescriptor, index: &IndexDescriptor) -> Resu
     let refused = |code: &'static str, kind: &str| -> Result<()> {
         Err(Error::new(code, format!("cannot use {kind} index \"{}\" as replica identity", index.name)))
     };
-    if !index.is_declared_unique() {
+    if !(index.is_declared_unique() || index.rules.without_overlaps) {
         return refused(sqlstate::WRONG_OBJECT_TYPE, "non-unique");
     }
     if index.rules.deferrable {
