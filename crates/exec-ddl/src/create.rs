@@ -346,6 +346,9 @@ impl Ddl<'_> {
                 Ok(())
             }
             ConstraintKind::Check { expr, columns, no_inherit, is_not_null } => {
+                if expr.expr.any(&|part| sql::is_table_oid(part)) {
+                    self.node.require_version(base::version::Version::RELEASE_0_6, "tableoid in a check")?;
+                }
                 let second = match columns.as_slice() {
                     [one] => Some(one.as_str()),
                     _ => None,

@@ -72,6 +72,7 @@ pub(crate) mod statistics;
 pub(crate) mod stored;
 pub(crate) mod system_time;
 pub(crate) mod table;
+pub(crate) mod table_oid;
 mod text_search;
 pub(crate) mod trigger;
 mod types;

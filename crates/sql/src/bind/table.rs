@@ -152,7 +152,7 @@ impl Binder<'_> {
         let before = std::mem::replace(&mut self.stored_text, true);
         let bound = self.text_over_row(&table.name, &columns, text);
         self.stored_text = before;
-        bound.map_err(without_position)
+        bound.map(|bound| super::table_oid::for_table(bound, text, table.id)).map_err(without_position)
     }
 
     fn text_over_row(&mut self, table: &str, columns: &[(SmolStr, ColumnType)], text: &str) -> Result<Expr> {

@@ -8,6 +8,7 @@ use sql_eval::operand::OperandCase;
 use sql_eval::search::definitions;
 
 use super::{quote_identifier, quote_string};
+use crate::bind::table_oid::{TABLE_OID, is_table_oid};
 use crate::stack::with_stack;
 
 /// Names that a bound expression does not contain.
@@ -308,6 +309,7 @@ impl Show<'_> {
             Expr::MinMax { greatest, args, .. } => {
                 self.call(if *greatest { "GREATEST" } else { "LEAST" }, args)
             }
+            Expr::Cast { .. } if is_table_oid(expr) => self.push(TABLE_OID),
             Expr::Cast { expr, to, explicit } => {
                 if to.ty == Type::Record {
                     return self.show(expr, implicit);

@@ -113,6 +113,7 @@ impl Binder<'_> {
 
     fn column_reference(&mut self, name: &[Name], pos: Pos) -> Result<Expr> {
         let referent = match (self.resolve(name, pos), name) {
+            (Err(_), _) if let Some(oid) = self.table_oid_of_check(name) => return Ok(oid),
             // `t.f` is `f(t)`, unless the table has such a column.
             (Err(missing), [table @ .., last])
                 if !table.is_empty() && missing.code() == sqlstate::UNDEFINED_COLUMN =>
