@@ -63,6 +63,7 @@ impl Ddl<'_> {
             Box::pin(self.copy_comments(source, &table)).await?;
         }
         self.finish_table(table).await?;
+        self.resolve_own_literals(id, &create.own_names)?;
         for source in &create.statistics_from {
             let with_comments = create.comments_from.iter().any(|it| it.id == source.id);
             Box::pin(self.copy_statistics(source, id, with_comments)).await?;

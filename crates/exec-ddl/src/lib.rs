@@ -45,6 +45,7 @@ mod publications;
 mod region_type;
 mod regions;
 mod reindex;
+mod relation_literals;
 mod replica_identity;
 mod rewrite;
 mod role_creators;
@@ -202,6 +203,7 @@ impl Ddl<'_> {
             self.restore_region_type(statement).await?;
             self.follow_statistics(&began.catalog, written)?;
             self.follow_row_types(&began.catalog, written, statement).await?;
+            self.follow_relation_names(&began.catalog, written)?;
             let before = began.catalog.snapshot.clone();
             self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));
             self.lock_changed(&began, written, statement).await?;

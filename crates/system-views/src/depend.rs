@@ -193,6 +193,13 @@ impl Edges<'_> {
                 Expr::Const(Datum::Oid(id), ty) if let Some(kind) = AuxiliaryKind::named_by(*ty) => {
                     needed.insert((kind as u32, *id))
                 }
+                Expr::Cast { expr, to, .. }
+                    if to.ty == Type::RegClass
+                        && let Expr::Const(Datum::Text(name), _) = &**expr =>
+                {
+                    catalog::names::regclass(&self.catalog, name)
+                        .is_some_and(|id| needed.insert((CLASS, id.0)))
+                }
                 Expr::Const(_, ty) => needed.insert((TYPE, ty.oid())),
                 Expr::Cast { to, .. } => needed.insert((TYPE, to.ty.oid())),
                 call if let Some(own) = sql_eval::collation::calls::as_collated(call) => {

@@ -65,6 +65,18 @@ pub fn mentions(text: &str) -> Vec<Mention> {
     found
 }
 
+/// A text in which some ids and names are replaced.
+pub fn edited(text: &str, replacement: impl Fn(&Named) -> Option<String>) -> String {
+    let (mut out, mut done) = (String::with_capacity(text.len()), 0);
+    for mention in mentions(text) {
+        if let Some(new) = replacement(&mention.named) {
+            out.extend([&text[done..mention.place.start], new.as_str()]);
+            done = mention.place.end;
+        }
+    }
+    out + &text[done..]
+}
+
 fn is_letter(c: u8) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, b'_' | b'$' | 0x80..)
 }

@@ -22,7 +22,7 @@ use datum::{Error, Result};
 use serde::{Deserialize, Serialize};
 use sql_eval::deparse::quote_name;
 
-pub use mentions::{Mention, Named, mentions};
+pub use mentions::{Mention, Named, edited, mentions};
 pub use needs::Tie;
 
 use crate::access::Access;

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use catalog::access::{Access, DefaultPrivileges, Policy};
-use catalog::backup::Named;
+use catalog::backup::{Named, edited};
 use catalog::*;
 use datum::Result;
 use datum::composite::Field;
 use sql_eval::deparse::quote_string;
 
-use super::id_map::{IdMap, edited};
+use super::id_map::IdMap;
 use super::roles::RoleMap;
 use super::{Plan, Restore};
 

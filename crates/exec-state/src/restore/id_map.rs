@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use catalog::backup::{Named, is_system_object, mentions};
+use catalog::backup::{Named, edited, is_system_object};
 use catalog::{
     Auxiliary, AuxiliaryDescriptor, CastDefinition, CastMethod, Choices, DescriptorId, FIRST_USER_ID,
     RoutineType, TableStatistics, constraint_of,
@@ -177,16 +177,4 @@ impl IdMap {
         };
         if matches!(ty, Type::Array(_)) { element.array_of().unwrap_or(element) } else { element }
     }
-}
-
-/// A text in which some ids and names are replaced.
-pub(super) fn edited(text: &str, replacement: impl Fn(&Named) -> Option<String>) -> String {
-    let (mut out, mut done) = (String::with_capacity(text.len()), 0);
-    for mention in mentions(text) {
-        if let Some(new) = replacement(&mention.named) {
-            out.extend([&text[done..mention.place.start], new.as_str()]);
-            done = mention.place.end;
-        }
-    }
-    out + &text[done..]
 }

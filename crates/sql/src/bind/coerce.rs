@@ -556,7 +556,11 @@ impl Binder<'_> {
                 }
                 // A default holds OIDs: they stay the same when objects are renamed.
                 let is_default = self.levels.last().is_some_and(|level| level.clause == Clause::Default);
-                if to.ty == Type::RegClass && is_default && !self.stored_text {
+                if to.ty == Type::RegClass
+                    && is_default
+                    && !self.stored_text
+                    && !self.names_new_relation(text)
+                {
                     let found = self.ctx.session.call("regclassin", &[Datum::text(text)])?;
                     return Ok(Expr::Const(found, to.ty));
                 }

@@ -135,6 +135,9 @@ impl Binder<'_> {
         if !(is_stored || is_expression || self.is_noting()) || text.parse::<u32>().is_ok() {
             return None;
         }
+        if ty == Type::RegClass && self.names_new_relation(text) {
+            return None;
+        }
         let own_path = self.literal_path();
         let outer = own_path.map(|path| self.path.replace(path));
         let found = match ty {
@@ -147,6 +150,12 @@ impl Binder<'_> {
         }
         let (oid, name) = found?;
         if is_stored { Some(oid.to_string()) } else { name.filter(|_| is_expression) }.map(SmolStr::from)
+    }
+
+    /// Whether a literal may name a relation that the statement is about to create.
+    pub(super) fn names_new_relation(&self, text: &str) -> bool {
+        !self.new_relations.is_empty()
+            && name_parts(text).last().is_some_and(|last| self.new_relations.contains(last))
     }
 
     /// The search path for the literals of a policy or a body. If their choices are stored, the users' objects have

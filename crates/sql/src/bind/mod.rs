@@ -172,6 +172,8 @@ pub(crate) struct Binder<'a> {
     definition: Option<Box<definition::Definition>>,
     /// See [`nested::RoutineNames::stores_choices`].
     stores_choices: bool,
+    /// See [`crate::statement::CreateTable::own_names`].
+    new_relations: Vec<String>,
     /// The meaning of what is bound now.
     pub(crate) semantics: Semantics,
     /// The meaning of the checks, index expressions, generated columns and partition keys that the statement creates.
@@ -262,6 +264,7 @@ impl<'a> Binder<'a> {
             is_ddl: false,
             definition: None,
             stores_choices: false,
+            new_relations: Vec::new(),
             semantics: ctx.session.semantics(),
             stored_semantics: ctx.session.stored_semantics(),
             mentions: None,

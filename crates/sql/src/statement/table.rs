@@ -27,6 +27,8 @@ pub struct CreateTable {
     pub comments_from: Vec<Arc<TableDescriptor>>,
     /// The tables of LIKE … INCLUDING STATISTICS.
     pub statistics_from: Vec<Arc<TableDescriptor>>,
+    /// The names of the table and of its sequences. Literals with these names are looked up when they exist.
+    pub own_names: Vec<String>,
     /// INHERITS, PARTITION OF, PARTITION BY.
     pub inheritance: super::NewInheritance,
     /// WITH (…).

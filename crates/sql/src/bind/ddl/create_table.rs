@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use catalog::generated_names::choose;
 use catalog::{Generated, IndexKeyKind, OnCommit, SESSION_SCHEMA, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
@@ -28,6 +29,7 @@ impl Binder<'_> {
         let mut known: Columns = inherited.columns.iter().map(|c| (c.name.as_str().into(), c.ty)).collect();
         let mut unmerged = known.clone();
         let mut likes = Vec::new();
+        self.new_relations = vec![name.name.clone()];
         let mut add = |name: &str, ty: ColumnType| -> Result<()> {
             if let Some(at) = unmerged.iter().position(|c| c.0 == name) {
                 unmerged.remove(at);
@@ -52,8 +54,20 @@ impl Binder<'_> {
                     add(&def.name.text, Type::Unknown.into())?
                 }
                 TableElement::Column(def) => {
-                    let (ty, _) = self.column_type_of(&def.ty)?;
+                    let (ty, is_serial) = self.column_type_of(&def.ty)?;
                     add(&def.name.text, ty)?;
+                    let is_identity = def
+                        .constraints
+                        .iter()
+                        .any(|it| matches!(it.kind, ast::ColumnConstraintKind::Identity(..)));
+                    if is_serial || is_identity {
+                        self.new_relations.push(choose(
+                            &name.name,
+                            Some(def.name.text.as_str()),
+                            "seq",
+                            |_| false,
+                        ));
+                    }
                 }
                 TableElement::Like(like) => {
                     let source = self.table(&like.table)?;
@@ -74,6 +88,7 @@ impl Binder<'_> {
             indexes: Vec::new(),
             comments_from: Vec::new(),
             statistics_from: Vec::new(),
+            own_names: self.new_relations.clone(),
             inheritance: Default::default(),
             options: create.options.clone(),
         };
