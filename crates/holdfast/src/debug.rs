@@ -46,7 +46,7 @@ pub fn run(command: DebugCommand) -> Result<()> {
             DebugCommand::Bundle(options) => bundle::run(&options).await,
             DebugCommand::Check(options) => check::run(&options).await,
             DebugCommand::Recover(options) => recover::run(&options).await,
-            DebugCommand::Thresholds => crate::thresholds::list().map(say),
+            DebugCommand::Thresholds => crate::thresholds::list().map(|list| base::outln!("{list}")),
         }
     })
 }
@@ -60,9 +60,4 @@ async fn ask_repair(node: &NodeOptions, question: RepairQuestion, within: Durati
 
 fn unexpected(addr: &str) -> anyhow::Error {
     anyhow!("{addr} gave an unexpected answer")
-}
-
-/// Prints a line. A reader that has gone does not end a repair.
-fn say(line: impl std::fmt::Display) {
-    base::outln!("{line}");
 }

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
+use base::outln;
 
 use crate::input::Input;
 use crate::journal::Journal;
@@ -40,7 +41,7 @@ pub fn run(options: &Options) -> Result<()> {
                 has_imported = true;
             } else if has_imported || at + 1 < options.files.len() {
                 // The command may have been interrupted in a later file.
-                say(format_args!("{}: {IMPORTED}", path.display()));
+                outln!("{}: {IMPORTED}", path.display());
             } else {
                 bail!("{}: {IMPORTED}", context());
             }
@@ -144,33 +145,28 @@ pub fn open_dump(input: Input, format: Format, start: Start) -> Result<Box<dyn S
     })
 }
 
-/// Prints a line. The import goes on if nobody reads it any more, as after `| head`.
-fn say(line: std::fmt::Arguments<'_>) {
-    base::outln!("{line}");
-}
-
 fn print_plan(name: &str, plan: &Plan) {
-    say(format_args!("-- {name}"));
+    outln!("-- {name}");
     for statement in plan.schema.before().iter().chain(&plan.schema.after()) {
-        say(format_args!("{};", statement.sql));
+        outln!("{};", statement.sql);
     }
     for (table, rows) in &plan.tables {
-        say(format_args!("-- {table}: {rows} rows"));
+        outln!("-- {table}: {rows} rows");
     }
     for remark in &plan.remarks {
-        say(format_args!("-- {remark}"));
+        outln!("-- {remark}");
     }
     for note in &plan.notes {
-        say(format_args!("-- not imported, or changed: {note}"));
+        outln!("-- not imported, or changed: {note}");
     }
 }
 
 fn print_result(name: &str, plan: &Plan, journal: &Journal, skipped: Option<&Path>) {
     let (tables, rows) = (plan.tables.len(), journal.position.rows);
     let into = if tables == 0 { String::new() } else { format!(" into {}", count(tables as u64, "table")) };
-    say(format_args!("{name}: imported {}{into}", count(rows, "row")));
+    outln!("{name}: imported {}{into}", count(rows, "row"));
     if let (bad @ 1.., Some(file)) = (journal.position.bad_rows, skipped) {
-        say(format_args!("skipped {}, now in {}", count(bad, "row"), file.display()));
+        outln!("skipped {}, now in {}", count(bad, "row"), file.display());
     }
 }
 
@@ -178,8 +174,8 @@ fn print_notes(plan: &Plan, journal: &Journal) {
     let notes = plan.notes.iter().map(ToString::to_string).chain(journal.notes.iter().cloned());
     let notes: Vec<String> = notes.collect();
     if !notes.is_empty() {
-        say(format_args!("not imported, or changed:"));
-        notes.iter().for_each(|note| say(format_args!("  {note}")));
+        outln!("not imported, or changed:");
+        notes.iter().for_each(|note| outln!("  {note}"));
     }
 }
 
@@ -188,8 +184,8 @@ async fn print_unwritable(url: &str, plan: &Plan, journal: &Journal) {
     match unwritable::find(url, plan, &journal.notes).await {
         Ok(lines) if lines.is_empty() => {}
         Ok(lines) => {
-            say(format_args!("tables that cannot take rows as before:"));
-            lines.iter().for_each(|line| say(format_args!("  {line}")));
+            outln!("tables that cannot take rows as before:");
+            lines.iter().for_each(|line| outln!("  {line}"));
         }
         Err(error) => base::errln!("cannot check whether the tables take new rows: {error:#}"),
     }

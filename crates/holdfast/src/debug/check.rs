@@ -5,11 +5,12 @@ use std::time::Duration;
 use admin_api::pb::{RangeCheck, TableCheck, Verdict};
 use anyhow::{Result, bail};
 use base::Key;
+use base::outln;
 use clap::{Args, ValueEnum};
 use server::cluster::admin::AdminError;
 use server::repair::{RepairAnswer, RepairQuestion};
 
-use super::{ask_repair, say, unexpected};
+use super::{ask_repair, unexpected};
 use crate::options::NodeOptions;
 
 /// Listing the legacy objects reads the whole catalog, which may take long.
@@ -82,16 +83,16 @@ fn show_range(check: &RangeCheck) {
         (_, Verdict::Consistent) => return,
         (Some(why), _) => {
             let start = Key::from(check.start_key.as_slice());
-            say(format_args!("range {range_id} from {start} was not checked: {why}"));
+            outln!("range {range_id} from {start} was not checked: {why}");
         }
         (None, Verdict::Incomplete | Verdict::Unspecified) => {
-            say(format_args!("range {range_id} was checked in part at log index {log_index}"))
+            outln!("range {range_id} was checked in part at log index {log_index}")
         }
         (None, Verdict::Inconsistent) => {
-            say(format_args!("range {range_id} is not consistent at log index {log_index}"))
+            outln!("range {range_id} is not consistent at log index {log_index}")
         }
     }
-    check.replicas.iter().for_each(|replica| say(format_args!("  {}", replica.description)));
+    check.replicas.iter().for_each(|replica| outln!("  {}", replica.description));
 }
 
 async fn check_tables(options: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Result<()> {
@@ -112,14 +113,14 @@ async fn list_legacy_objects(node: &NodeOptions) -> Result<()> {
         Err(error) => return Err(error),
     };
     for (object, rebuild) in &objects {
-        say(format_args!("{object} keeps the meaning of version 0.2.0; to rebuild it:"));
-        say(format_args!("  {rebuild}"));
+        outln!("{object} keeps the meaning of version 0.2.0; to rebuild it:");
+        outln!("  {rebuild}");
     }
     if !objects.is_empty() {
-        say(format_args!(
+        outln!(
             "objects with the meaning of version 0.2.0: {}; rebuild them at cluster version 6",
             objects.len()
-        ));
+        );
     }
     Ok(())
 }
@@ -127,16 +128,16 @@ async fn list_legacy_objects(node: &NodeOptions) -> Result<()> {
 fn show_table(report: &TableCheck) {
     let name = &report.table;
     if let Some(why) = &report.error {
-        say(format_args!("table {name} was not checked: {why}"));
+        outln!("table {name} was not checked: {why}");
     }
     if report.problem_count > 0 {
-        say(format_args!("table {name} with {} rows is not consistent", report.row_count));
+        outln!("table {name} with {} rows is not consistent", report.row_count);
     }
     for problem in &report.problems {
-        say(format_args!("  index {}: {} {}", problem.index, problem.kind, problem.values));
+        outln!("  index {}: {} {}", problem.index, problem.kind, problem.values);
     }
     if let more @ 1.. = report.problem_count.saturating_sub(report.problems.len() as u64) {
-        say(format_args!("  and {more} more"));
+        outln!("  and {more} more");
     }
 }
 
@@ -144,7 +145,5 @@ fn summarize(what: &str, verdicts: &[Verdict]) {
     let [consistent, inconsistent, incomplete] =
         [Verdict::Consistent, Verdict::Inconsistent, Verdict::Incomplete]
             .map(|verdict| verdicts.iter().filter(|other| **other == verdict).count());
-    say(format_args!(
-        "{what}: {consistent} consistent, {inconsistent} not consistent, {incomplete} not fully checked"
-    ));
+    outln!("{what}: {consistent} consistent, {inconsistent} not consistent, {incomplete} not fully checked");
 }

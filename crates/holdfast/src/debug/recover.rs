@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use base::NodeId;
+use base::outln;
 use clap::Args;
 use replica::lost_quorum::Survivor;
 use rpc::NodeEntry;
@@ -14,7 +15,7 @@ use server::repair::lost_quorum::{KeptRange, Plan, Survey, plan};
 use server::repair::{RepairAnswer, RepairQuestion};
 use tokio::time::Instant;
 
-use super::{ask_repair, say, unexpected};
+use super::{ask_repair, unexpected};
 use crate::options::NodeOptions;
 
 const MEET_WITHIN: Duration = Duration::from_secs(5);
@@ -52,15 +53,15 @@ pub async fn run(options: &Options) -> Result<()> {
         if options.dry_run {
             bail!("an earlier recovery was interrupted: run this command without --dry-run to finish it");
         }
-        say("finishing an earlier recovery that was interrupted");
+        outln!("finishing an earlier recovery that was interrupted");
         let rest = survivors.iter().zip(&surveys).filter(|(_, survey)| survey.cluster != cluster);
         commit(through, rest.map(|(entry, _)| entry), cluster).await?;
         return wait_until_back(through, &survivors, cluster).await;
     }
     let shown = make_plan(surveys)?;
     if shown.is_empty() {
-        say(
-            "all ranges have a quorum, so there is nothing to recover. `holdfast node decommission` removes lost nodes",
+        outln!(
+            "all ranges have a quorum, so there is nothing to recover. `holdfast node decommission` removes lost nodes"
         );
         return Ok(());
     }
@@ -136,27 +137,28 @@ fn make_plan(surveys: Vec<Survey>) -> Result<Plan> {
 
 fn show(plan: &Plan, lost: &[NodeId]) {
     let (kept, empty) = (plan.kept.len(), plan.empty.len());
-    say(format_args!(
+    outln!(
         "ranges with a quorum: {}; without: {kept}; key spans without a survivor: {empty}",
         plan.untouched
-    ));
+    );
     plan.kept.iter().for_each(show_kept);
     for empty in &plan.empty {
-        say(format_args!("keys from {} to {} have no surviving replica", empty.span.start, empty.span.end));
-        say(format_args!(
+        outln!("keys from {} to {} have no surviving replica", empty.span.start, empty.span.end);
+        outln!(
             "  ALL THEIR DATA ARE LOST. They become the empty range {} on node {}",
-            empty.range.0, empty.node.0
-        ));
+            empty.range.0,
+            empty.node.0
+        );
     }
-    say(
-        "\nThe last committed writes of these ranges may be lost. A transaction over several ranges may survive in part,",
+    outln!(
+        "\nThe last committed writes of these ranges may be lost. A transaction over several ranges may survive in part,"
     );
-    say("so indexes and constraints may be broken, and sequences may repeat values.");
+    outln!("so indexes and constraints may be broken, and sequences may repeat values.");
     if !lost.is_empty() {
         let ids: Vec<String> = lost.iter().map(|node| node.0.to_string()).collect();
-        say(format_args!("These nodes can never return with their data: {}.", ids.join(", ")));
+        outln!("These nodes can never return with their data: {}.", ids.join(", "));
     }
-    say("All surviving nodes restart, and their sessions end.");
+    outln!("All surviving nodes restart, and their sessions end.");
 }
 
 fn show_kept(KeptRange { node, replica, range, others }: &KeptRange) {
@@ -165,28 +167,25 @@ fn show_kept(KeptRange { node, replica, range, others }: &KeptRange) {
         format!("log up to entry {} of term {}{state}", replica.last.index, replica.last.term)
     };
     for range in range.each_range() {
-        say(format_args!("range {} from {} to {}", range.range_id().0, range.span.start, range.span.end));
+        outln!("range {} from {} to {}", range.range_id().0, range.span.start, range.span.end);
     }
     let why = match others.iter().any(|(_, other)| other.last > replica.last) {
         _ if others.is_empty() => "the only survivor",
         true => "the newest survivor that is not in quarantine",
         false => "the newest survivor",
     };
-    say(format_args!("  continues on node {}, {why} ({})", node.0, log(replica)));
+    outln!("  continues on node {}, {why} ({})", node.0, log(replica));
     for (other, replica) in others {
-        say(format_args!("  the replica on node {} is discarded ({})", other.0, log(replica)));
+        outln!("  the replica on node {} is discarded ({})", other.0, log(replica));
     }
     match replica.lag_max {
-        Some(lag) => say(format_args!(
-            "  writes of the last {} s may be lost, older ones are there",
-            lag.as_secs() + 1
-        )),
-        None => say("  writes after that entry are lost, if there were any"),
+        Some(lag) => outln!("  writes of the last {} s may be lost, older ones are there", lag.as_secs() + 1),
+        None => outln!("  writes after that entry are lost, if there were any"),
     }
 }
 
 fn confirm() -> Result<()> {
-    say("Type `yes` to continue:");
+    outln!("Type `yes` to continue:");
     let mut line = String::new();
     std::io::stdin().read_line(&mut line).context("cannot read the confirmation")?;
     if line.trim() != "yes" {
@@ -206,7 +205,7 @@ async fn commit(through: &NodeOptions, nodes: impl Iterator<Item = &NodeEntry>, 
 
 /// Waits until all survivors serve with the new cluster id.
 async fn wait_until_back(through: &NodeOptions, survivors: &[NodeEntry], cluster: u128) -> Result<()> {
-    say("waiting for the survivors to restart");
+    outln!("waiting for the survivors to restart");
     let begun = Instant::now();
     for NodeEntry { node, addr, .. } in survivors {
         let is_back = async || {
@@ -221,8 +220,8 @@ async fn wait_until_back(through: &NodeOptions, survivors: &[NodeEntry], cluster
             tokio::time::sleep(SURVEY_PAUSE / 4).await;
         }
     }
-    say(
-        "done: the ranges are served again. Add nodes with empty data directories, and run `holdfast debug check`",
+    outln!(
+        "done: the ranges are served again. Add nodes with empty data directories, and run `holdfast debug check`"
     );
     Ok(())
 }
