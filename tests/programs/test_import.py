@@ -18,10 +18,10 @@ def command(database, *arguments):
     return [os.environ["HOLDFAST_BIN"], "import", "--url", database, *map(str, arguments)]
 
 
-def load(database, *arguments, stdin=None):
+def load(database, *arguments, stdin=None, status=0):
     """Runs an import. Returns what it prints."""
     done = subprocess.run(command(database, *arguments), input=stdin, capture_output=True, timeout=120)
-    assert done.returncode == 0, done.stderr.decode()
+    assert done.returncode == status, done.stderr.decode()
     return done.stdout.decode()
 
 
@@ -337,7 +337,7 @@ def test_postgresql_clauses_that_are_unknown(database):
 1\t(a)\t2
 \\.
 """
-    listed = load(database, "-", stdin=script)
+    listed = load(database, "-", stdin=script, status=1)
     for what in ["default_with_oids", "CREATE TYPE shape", "text instead of shape", "DEFAULT nothing(1)", "a IS CONVEX"]:
         assert what in listed
     assert query(database, "TABLE p") == "1|(a)|2\n"

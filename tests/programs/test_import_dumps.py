@@ -25,16 +25,16 @@ SOURCES = pathlib.Path(__file__).parent / "sources"
 CLINIC = pathlib.Path(__file__).parent.parent / "psql" / "clinic.sql"
 
 
-def run(*command, **options):
+def run(*command, status=0, **options):
     done = subprocess.run(command, capture_output=True, timeout=120, **options)
-    assert done.returncode == 0, done.stderr.decode(errors="replace")
+    assert done.returncode == status, done.stderr.decode(errors="replace")
     return done.stdout
 
 
-def load(database, dump, **environment):
+def load(database, dump, status=0, **environment):
     """Imports from standard input. Returns what is printed."""
     command = [os.environ["HOLDFAST_BIN"], "import", "--url", database, "-"]
-    return run(*command, input=dump, env={**os.environ, **environment}).decode()
+    return run(*command, status=status, input=dump, env={**os.environ, **environment}).decode()
 
 
 @contextlib.contextmanager
@@ -230,7 +230,8 @@ def mariadb_tables(mariadb):
     ],
 )
 def test_mariadb_dump(database, mariadb, mariadb_tables, options):
-    listed = load(database, run("mariadb-dump", *mariadb, "--routines", "--events", *options, "odd"))
+    # Its routines are left out.
+    listed = load(database, run("mariadb-dump", *mariadb, "--routines", "--events", *options, "odd"), status=1)
     assert_same(tables(database, as_values), mariadb_tables)
     for what in ["trigger noted", "trigger other_charset", "procedure with_body", "event nightly", "renamed to xmin_", "OVERLAPS"]:
         assert what in listed
@@ -256,7 +257,8 @@ def test_sqlite(database, sqlite, form):
         source.row_factory = None
         dumps = {"python": "\n".join(source.iterdump()).encode(), "file": sqlite.read_bytes()}
     # The image has no directory for a copy of standard input.
-    listed = load(database, dumps.get(form) or run("sqlite3", sqlite, form), TMPDIR="/nonexistent", HOLDFAST_DATA_DIR="/nonexistent")
+    listed = load(database, dumps.get(form) or run("sqlite3", sqlite, form), status=1, TMPDIR="/nonexistent", HOLDFAST_DATA_DIR="/nonexistent")
+    assert "column computed.b: its default" in listed
     assert_same(tables(database, as_values), rows)
     assert "trigger noted" in listed and "renamed to xmin_" in listed
     # The greatest id was deleted.

@@ -42,8 +42,10 @@ CREATE TRIGGER note AFTER INSERT ON public.sound FOR EACH ROW EXECUTE FUNCTION p
 def report(database, folder, dump, dialect):
     (folder / "dump.sql").write_text(dump)
     status, said = holdfast("import", "--url", database, "--format", dialect, folder / "dump.sql")
-    assert status == 0 and "cannot check" not in said, said
-    return [line.strip() for line in said.partition("tables that cannot take rows as before:\n")[2].splitlines()]
+    assert status == 1 and "cannot check" not in said, said
+    *lines, last = said.partition("tables that cannot take rows as before:\n")[2].splitlines()
+    assert "the rows are loaded, but" in last
+    return [line.strip() for line in lines]
 
 
 def test_exactly_the_tables_that_refuse_a_row_are_named(database, tmp_path):
@@ -67,6 +69,26 @@ def test_exactly_the_tables_that_refuse_a_row_are_named(database, tmp_path):
 def test_a_default_without_an_equivalent(database, tmp_path, dialect, default):
     dump = f"CREATE TABLE T (a int, B varchar(30) NOT NULL DEFAULT ({default}));"
     assert report(database, tmp_path, dump, dialect) == ['"t": column b is NOT NULL, and its default is left out']
+
+
+@pytest.mark.parametrize("dialect, definitions, is_lost", [
+    ("postgres", "CREATE FUNCTION f() RETURNS int LANGUAGE plperl AS 'return 1'; CREATE TABLE t (a int, b int);", True),
+    ("postgres", "CREATE TABLE t (a int, b int GENERATED ALWAYS AS (unknown(a)) STORED);", True),
+    ("postgres", "CREATE TABLE t (a int, b int); ALTER TABLE t ALTER b SET DEFAULT unknown();", True),
+    ("postgres", "CREATE TABLE t (a int, b int); CREATE INDEX ON t USING unknown (a); ALTER FUNCTION f OWNER TO nobody;", False),
+    ("mysql", "CREATE FUNCTION f() RETURNS int RETURN 1; CREATE TABLE t (a int, b int);", True),
+    ("mysql", "CREATE TABLE t (a int, b int AS (unknown(a)) STORED);", True),
+    ("sqlite", "CREATE TABLE t (a int, b text AS (typeof(zeroblob(a))));", True),
+    ("mssql", "CREATE FUNCTION f() RETURNS int AS BEGIN RETURN 1 END\nGO\nCREATE TABLE t (a int, b int)\nGO", True),
+])
+def test_the_status_tells_of_a_lost_function_or_expression(database, tmp_path, dialect, definitions, is_lost):
+    """The status was 0, so a script went on with a database that stores other rows."""
+    (tmp_path / "dump.sql").write_text(f"{definitions}\nINSERT INTO t (a) VALUES (7);\n")
+    status, said = holdfast("import", "--url", database, "--format", dialect, tmp_path / "dump.sql")
+    assert "not imported, or changed" in said
+    assert (status, "the rows are loaded, but" in said) == (int(is_lost), is_lost), said
+    with psycopg.connect(database) as session:
+        assert session.execute("SELECT a FROM t").fetchall() == [(7,)]
 
 
 def test_the_timing_of_sqlites_foreign_keys_is_kept_and_its_conflict_clauses_are_listed(database, tmp_path):

@@ -17,6 +17,7 @@ mod existing;
 mod input;
 mod journal;
 mod load;
+mod losses;
 mod mssql;
 mod mysql;
 mod options;

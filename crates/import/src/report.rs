@@ -18,6 +18,8 @@ pub struct Plan {
     pub notes: BTreeSet<Note>,
     /// The columns whose defaults have no equivalent: the table as it is written in SQL, and the name of the column.
     pub lost_defaults: Vec<(String, String)>,
+    /// A routine, or the expression of a column, has no equivalent.
+    pub lacks_code: bool,
     /// How the file is understood. Printed by `--dry-run` only.
     pub remarks: Vec<String>,
 }
@@ -44,6 +46,18 @@ impl Plan {
     /// Adds a note.
     pub fn note(&mut self, line: u64, what: impl Into<String>) {
         self.notes.insert(Note { line, what: what.into() });
+    }
+
+    /// The statements that the server has taken, and those that it has refused. `notes` are those of the journal.
+    pub fn created_and_refused(&self, notes: &[String]) -> (Vec<String>, Vec<String>) {
+        let (mut created, mut refused) = (Vec::new(), Vec::new());
+        for statement in self.schema.before().into_iter().chain(self.schema.after()) {
+            let start =
+                Note { line: statement.line, what: format!("{}: ", beginning(&statement.sql)) }.to_string();
+            let is_refused = notes.iter().any(|note| note.starts_with(&start));
+            (if is_refused { &mut refused } else { &mut created }).push(statement.sql);
+        }
+        (created, refused)
     }
 
     /// Adds a remark.

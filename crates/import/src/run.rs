@@ -14,7 +14,7 @@ use crate::rejected::{self, Rejected};
 use crate::report::Plan;
 use crate::source::Source;
 use crate::start::Start;
-use crate::{csv, detect, existing, mssql, mysql, postgres, sqlite, unwritable};
+use crate::{csv, detect, existing, losses, mssql, mysql, postgres, sqlite, unwritable};
 
 const IMPORTED: &str = "this file has already been imported. To import it once more, add --again";
 
@@ -22,10 +22,20 @@ const IMPORTED: &str = "this file has already been imported. To import it once m
 /// one that is accepted overflows the default of 2 MiB in an unoptimised build.
 pub(crate) const STACK_BYTES: usize = 32 << 20;
 
+/// How the import of a file has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Imported,
+    /// Its rows are loaded, but see [`losses`].
+    Incomplete,
+    AlreadyImported,
+}
+
 /// Imports the files.
 ///
 /// # Errors
-/// If a file cannot be read, or the database does not take it. The message names the file and the line.
+/// If a file cannot be read, or the database does not take it. The message names the file and the line. Also after all
+/// files are loaded, if a routine or the expression of a column is left out.
 pub fn run(options: &Options) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
@@ -34,10 +44,13 @@ pub fn run(options: &Options) -> Result<()> {
         .build()?;
     let done = runtime.block_on(async {
         let mut has_imported = false;
+        let mut incomplete = Vec::new();
         for (at, path) in options.files.iter().enumerate() {
             let context = || format!("cannot import {}", path.display());
             let skipped = options.skip_bad_rows.as_ref().map(|file| rejected::numbered(file, at));
-            if import(path, skipped.as_deref(), options).await.with_context(context)? {
+            let outcome = import(path, skipped.as_deref(), options).await.with_context(context)?;
+            incomplete.extend((outcome == Outcome::Incomplete).then(|| path.display().to_string()));
+            if outcome != Outcome::AlreadyImported {
                 has_imported = true;
             } else if has_imported || at + 1 < options.files.len() {
                 // The command may have been interrupted in a later file.
@@ -46,6 +59,13 @@ pub fn run(options: &Options) -> Result<()> {
                 bail!("{}: {IMPORTED}", context());
             }
         }
+        if !incomplete.is_empty() {
+            bail!(
+                "{}: the rows are loaded, but a routine or the expression of a column is left out. \
+                 Create what the list names",
+                incomplete.join(", ")
+            );
+        }
         Ok(())
     });
     // Does not wait for a source that still reads after an error.
@@ -53,8 +73,8 @@ pub fn run(options: &Options) -> Result<()> {
     done
 }
 
-/// Imports a file. `skipped` is the file for its bad rows. Returns false if it has already been imported.
-async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Result<bool> {
+/// Imports a file. `skipped` is the file for its bad rows.
+async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Result<Outcome> {
     // Before a large file is read.
     let client = if options.dry_run { None } else { Some(load::connect(&options.url).await?) };
     let path = path.to_owned();
@@ -91,12 +111,12 @@ async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Resul
     progress.finish();
     let Some(client) = client else {
         print_plan(&name, &plan);
-        return Ok(true);
+        return Ok(Outcome::Imported);
     };
 
     let mut journal = Journal::open(&client, &id, &name, options.again).await?;
     if journal.finished {
-        return Ok(false);
+        return Ok(Outcome::AlreadyImported);
     }
     if journal.position.items > 0 {
         base::errln!("{name}: continuing after {}", count(journal.position.rows, "row"));
@@ -128,7 +148,8 @@ async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Resul
     if loaded.is_ok() && format != Format::Csv {
         print_unwritable(&options.url, &plan, &journal).await;
     }
-    loaded.map(|()| true)
+    loaded?;
+    Ok(if losses::exist(&plan, &journal.notes) { Outcome::Incomplete } else { Outcome::Imported })
 }
 
 /// A source for any format but CSV, which has options.

@@ -19,19 +19,13 @@ use self::bodies::Bodies;
 use crate::load;
 use crate::postgres::definition::name_len;
 use crate::postgres::split::{Token, text_of, tokens};
-use crate::report::{Note, Plan, beginning};
+use crate::report::Plan;
 
 /// One line for each table and cause. `notes` are those of the journal.
 pub async fn find(url: &str, plan: &Plan, notes: &[String]) -> Result<BTreeSet<String>> {
-    let mut statements = plan.schema.before();
-    statements.extend(plan.schema.after());
-    let (mut created, mut refused): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
-    for statement in &statements {
-        let start =
-            Note { line: statement.line, what: format!("{}: ", beginning(&statement.sql)) }.to_string();
-        let is_refused = notes.iter().any(|note| note.starts_with(&start));
-        (if is_refused { &mut refused } else { &mut created }).push(&statement.sql);
-    }
+    let (created, refused) = plan.created_and_refused(notes);
+    let created: Vec<&str> = created.iter().map(String::as_str).collect();
+    let refused: Vec<&str> = refused.iter().map(String::as_str).collect();
     let client = load::connect(url).await?;
     let mut bodies = Bodies::new(&created, &refused);
     let mut lines = BTreeSet::new();
@@ -96,7 +90,7 @@ fn table_of<'a>(sql: &'a str, words: &[Token<'_>]) -> Option<&'a str> {
 }
 
 /// The word for the kind of object that a statement creates or alters.
-fn kind_of<'a>(words: &[Token<'a>]) -> Option<Token<'a>> {
+pub fn kind_of<'a>(words: &[Token<'a>]) -> Option<Token<'a>> {
     let modifiers = ["OR", "REPLACE", "UNIQUE", "UNLOGGED", "CONSTRAINT", "FOREIGN", "MATERIALIZED"];
     let (_, rest) = words.split_first().filter(|(verb, _)| verb.is_one_of(&["CREATE", "ALTER"]))?;
     rest.iter().copied().find(|word| !word.is_one_of(&modifiers))

@@ -34,6 +34,8 @@ pub struct Catalog {
     pub present: Vec<String>,
     /// What has no equivalent.
     pub notes: Vec<Note>,
+    /// See [`Plan::lacks_code`].
+    pub lacks_code: bool,
 }
 
 /// The name of a table or view in the dump.
@@ -512,6 +514,7 @@ impl Catalog {
         self.tables.iter_mut().for_each(|table| table.remove_disabled(plan));
         super::target::translate(self, dialect, plan);
         plan.notes.extend(self.notes.iter().cloned());
+        plan.lacks_code |= self.lacks_code;
     }
 }
 

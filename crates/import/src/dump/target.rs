@@ -183,13 +183,11 @@ fn expressions(table: &Table, target: &mut schema::Table, translator: &Translato
                 }
                 Ok(sql) if target.ty == Type::Boolean => target.generated = Some(sql.condition().text),
                 Ok(sql) => target.generated = Some(sql.as_number().text),
-                Err(why) => plan.note(
-                    column.line,
-                    format!(
-                        "expression of the generated column {old}.{}: {why} has no equivalent",
-                        column.name
-                    ),
-                ),
+                Err(why) => {
+                    plan.lacks_code = true;
+                    let what = format!("expression of the generated column {old}.{}", column.name);
+                    plan.note(column.line, format!("{what}: {why} has no equivalent"));
+                }
             }
         }
     }

@@ -89,7 +89,14 @@ impl Script {
                 bail!("cannot import \"{}\": {ADVICE}", short(sql));
             }
             ["TRUNCATE", ..] if self.catalog.tables.iter().all(|table| table.rows == 0) => {}
-            _ => self.catalog.note(line, format!("{}: there is no equivalent", short(sql))),
+            _ => {
+                self.catalog.lacks_code |= matches!(
+                    &words[..],
+                    ["CREATE" | "ALTER", "FUNCTION" | "PROCEDURE" | "PROC", ..]
+                        | ["CREATE", "OR", "ALTER", "FUNCTION" | "PROCEDURE" | "PROC", ..]
+                );
+                self.catalog.note(line, format!("{}: there is no equivalent", short(sql)));
+            }
         }
         Ok(())
     }

@@ -192,6 +192,10 @@ impl Visitor for Planner {
                 self.last = None;
             }
             StatementClass::Unsupported(what) => self.catalog.note(line, what),
+            StatementClass::Routine(what) => {
+                self.catalog.lacks_code = true;
+                self.catalog.note(line, what);
+            }
             StatementClass::Schema => {
                 self.last = None;
                 let (sql, mut removed) = prepare(sql, session.literals);
@@ -212,6 +216,7 @@ impl Visitor for Planner {
                 };
                 if sql.contains(INVALID) {
                     for note in remove_binary_defaults(&mut statement) {
+                        self.catalog.lacks_code = true;
                         self.catalog.note(line, note);
                     }
                     ensure!(

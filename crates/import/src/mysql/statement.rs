@@ -22,6 +22,8 @@ pub enum StatementClass {
     Nothing,
     /// Has no equivalent. The text is for a note.
     Unsupported(String),
+    /// The same for a function or a procedure.
+    Routine(String),
 }
 
 /// What a statement is, from its beginning.
@@ -75,13 +77,16 @@ pub fn what(statement: &str) -> StatementClass {
                         at += 1;
                     }
                     let kind = rest[found.unwrap_or_default()].to_ascii_lowercase();
+                    let note = |why: &str| format!("{kind} {}: {why}", unquote(name(at + 1)));
                     let why = match &kind[..] {
                         "trigger" => "triggers are not converted",
                         "event" => "there are no scheduled events",
-                        "procedure" | "function" | "package" => "there are no stored procedures",
+                        "procedure" | "function" | "package" => {
+                            return StatementClass::Routine(note("there are no stored procedures"));
+                        }
                         _ => "create it by hand, if it is needed",
                     };
-                    StatementClass::Unsupported(format!("{kind} {}: {why}", unquote(name(at + 1))))
+                    StatementClass::Unsupported(note(why))
                 }
                 None => StatementClass::Unsupported(short(statement)),
             }
@@ -361,7 +366,7 @@ mod tests {
             ),
             (
                 "CREATE FUNCTION IF NOT EXISTS `fn`(x int)",
-                unsupported("function fn: there are no stored procedures"),
+                StatementClass::Routine("function fn: there are no stored procedures".to_owned()),
             ),
             (
                 "CREATE ALGORITHM=UNDEFINED \n DEFINER=`a`@`b` SQL SECURITY DEFINER VIEW v AS SELECT 1",

@@ -254,6 +254,7 @@ impl Parts<'_> {
                 match self.generated(expression, &table.columns[at].ty) {
                     Ok(sql) => table.columns[at].generated = Some(sql),
                     Err(why) => {
+                        self.plan.lacks_code = true;
                         let values = match self.catalog.lines.is_empty() {
                             true => "keeps its values",
                             false => "is NULL, because the script does not have its values",
