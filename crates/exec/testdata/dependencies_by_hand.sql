@@ -20,14 +20,10 @@ CREATE TRIGGER t BEFORE INSERT ON tickets FOR EACH ROW EXECUTE FUNCTION pg_temp.
 CREATE TABLE slot (n int, r int4range, EXCLUDE USING gist (r WITH &&));
 ALTER TABLE slot ALTER r TYPE text;
 ALTER TABLE slot ALTER n TYPE bigint;
--- A view reads the columns of a table through the result of a function.
+-- A stored query has a row with all columns of a table. PostgreSQL omits the field.
 CREATE TABLE source (a int, b int);
-CREATE FUNCTION source_rows() RETURNS SETOF source LANGUAGE sql AS 'SELECT * FROM source';
-CREATE VIEW through AS SELECT a FROM source_rows();
+CREATE FUNCTION source_row() RETURNS text RETURN ROW(1, 2)::source::text;
 ALTER TABLE source DROP a;
-ALTER TABLE source RENAME a TO c;
-ALTER TABLE source DROP b;
-SELECT * FROM through;
 -- PostgreSQL reports a duplicate key for this exchange.
 CREATE TABLE swapped (id int PRIMARY KEY);
 CREATE TABLE follower (id int REFERENCES swapped ON UPDATE CASCADE);
@@ -47,7 +43,7 @@ ALTER TABLE far ADD b int;
 CREATE FUNCTION near_with(c int) RETURNS bigint RETURN (SELECT count(*) FROM near WHERE a = c);
 ALTER TABLE near ADD c int;
 SELECT pg_get_function_sqlbody('near_with'::regproc);
-CREATE POLICY by_name ON near USING (EXISTS (SELECT FROM near NATURAL JOIN far));
+CREATE POLICY by_name ON near USING (EXISTS (SELECT far FROM near NATURAL JOIN far));
 ALTER TABLE far ADD c int;
 CREATE TABLE crossed (a int, b int, twice int GENERATED ALWAYS AS (a * 2) STORED CHECK (twice < 10));
 INSERT INTO crossed VALUES (1, 2);
