@@ -7,6 +7,9 @@
 The two first dumps must be equal too. The reference is a restored database, because PostgreSQL itself prints some
 expressions differently after a restore. Only the positions of sequences may differ, and only in Holdfast's own dump:
 its nodes take blocks of values, and the dump has the end of the block.
+
+Holdfast shows standard bodies and some views as they were written. Their texts are compared after PostgreSQL has restored
+them, and their rows everywhere.
 """
 
 import contextlib
@@ -22,10 +25,10 @@ import psycopg
 from harness import Node, SqlEndpoint
 from harness.postgres import Postgres
 
-from .statements import ROLE, Generator
+from .statements import ROLE, SEEN, Generator
 
 FLAGS = ["--compatibility", "postgresql-18"]
-STEPS = 60
+STEPS = 75
 KEYS_TRIED_MAX = 30
 POSITION = re.compile(r"^(SELECT pg_catalog\.setval\('.*'), .*", re.MULTILINE)
 ROWS = re.compile(r"(FROM stdin;\n)((?:.*\n)*?)(\\\.\n)")
@@ -35,6 +38,7 @@ PERSISTENCE = re.compile(r"(?<=^CREATE )UNLOGGED (?=SEQUENCE)|^    (UN)?LOGGED\n
 NUMBERED_NOT_NULL = re.compile(r' CONSTRAINT (\w+_not_null\d+|"[^"]+_not_null\d+")(?= NOT NULL)')
 # pg_dump 18 does not quote the name of a child's own NOT NULL on an inherited column.
 UNQUOTED_NOT_NULL = re.compile(r'(?<=^    CONSTRAINT )([A-Z][\w ]*|\w+ [\w ]+)(?= NOT NULL )', re.MULTILINE)
+AS_WRITTEN = re.compile(rf"^    RETURN [^;]*;|^    BEGIN ATOMIC[^;]*;\s*END;|^ SELECT [^;]* AS {SEEN}\n[^;]*;", re.MULTILINE)
 
 Session = psycopg.Connection[Any]
 
@@ -62,14 +66,19 @@ class Servers:
                 generator = Generator(random.Random(seed), theirs)
                 build(generator, theirs, ours, script)
                 their_dump, our_dump = self.dump(theirs), self.dump(ours)
-                same("the dumps differ", without_positions(their_dump), without_positions(our_dump))
+                same("the dumps differ", without_queries(without_positions(their_dump)), without_queries(without_positions(our_dump)))
 
                 reference = self.restore(database(self.postgres, "reference"), their_dump, "PostgreSQL's own dump")
                 here = self.restore(database(self.holdfast, "restored"), their_dump, "PostgreSQL's dump")
                 there = self.restore(database(self.postgres, "restored"), our_dump, "Holdfast's dump")
                 expected = self.dump(reference)
-                same("PostgreSQL's dump differs after a restore in Holdfast", expected, self.dump(here))
-                same("Holdfast's dump differs after a restore in PostgreSQL", without_positions(expected), without_positions(self.dump(there)))
+                same("PostgreSQL's dump differs after a restore in Holdfast", without_queries(expected), without_queries(self.dump(here)))
+                same("Holdfast's dump differs after a restore in PostgreSQL", without_aliases(without_positions(expected)),
+                     without_aliases(without_positions(self.dump(there))))
+
+                for query in generator.readings():
+                    for where, session in ("Holdfast", ours), ("a restore in Holdfast", here), ("a restore in PostgreSQL", there):
+                        same(f"in {where}: {query}", sorted_rows(theirs, query), sorted_rows(session, query))
 
                 for insert in generator.next_rows():
                     wanted = answer(reference, insert)
@@ -130,6 +139,10 @@ def answer(session: Session, statement: str, with_message: bool = False) -> str:
     return str(done.fetchall()) if done.description else "done"
 
 
+def sorted_rows(session: Session, query: str) -> str:
+    return answer(session, f'SELECT * FROM ({query}) AS reading (value) ORDER BY value COLLATE "C"')
+
+
 def insert_into_any_partition(session: Session, insert: str) -> str:
     """The sequences of Holdfast's dump go on elsewhere, so the next key may hash to a partition that the table lacks."""
     for _ in range(KEYS_TRIED_MAX):
@@ -141,6 +154,25 @@ def insert_into_any_partition(session: Session, insert: str) -> str:
 
 def without_positions(dump: str) -> str:
     return POSITION.sub(r"\1, …);", dump)
+
+
+def without_queries(dump: str) -> str:
+    return AS_WRITTEN.sub("…", dump)
+
+
+def without_aliases(dump: str) -> str:
+    """Numbers for the columns of a function in FROM. PostgreSQL makes aliases of the names that they had at first."""
+    def numbered(query: re.Match[str]) -> str:
+        aliases = re.search(r"\) a\(([^()]*)\)", query[0])
+        if not aliases:
+            return query[0]
+        numbers = {alias: f"#{at}" for at, alias in enumerate(aliases[1].split(", "))}
+        # PostgreSQL lists no column that was added later.
+        text = query[0].replace(aliases[0], ") a")
+        # Names with another qualifier are matched as a whole, and stay.
+        return re.sub(r'(a\.)?((?:\w+|"[^"]+")(?:\.(?:\w+|"[^"]+"))?)', lambda name: numbers.get(name[2], name[0]), text)
+
+    return AS_WRITTEN.sub(numbered, dump)
 
 
 def same(what: str, theirs: str, ours: str) -> None:

@@ -24,6 +24,18 @@ RENAMED_KEYS = """
 SEQUENCE_OPTIONS = ["START WITH 100", "INCREMENT BY 3", "MINVALUE -4", "MAXVALUE 32000", "CYCLE", "NO CYCLE", "RESTART WITH 500"]
 ACTIONS = ["", " ON DELETE CASCADE", " ON DELETE SET NULL", " ON UPDATE CASCADE ON DELETE RESTRICT", " MATCH FULL",
            " DEFERRABLE INITIALLY DEFERRED", " NOT VALID", " NOT ENFORCED"]
+KEYWORDS = ["user", "order", "select", "table", "group", "left", "time", "end", "check", "values"]
+# Expressions over the text `{v}`. `{s}` is the schema of the extension with a dot, and `{o}` an operator.
+EXTENSIONS = {
+    "pgcrypto": [("encode({s}digest({v}, 'sha1'), 'hex')", "")],
+    "fuzzystrmatch": [("{s}levenshtein(left({v}, 20), 'v1')", "")],
+    "pg_trgm": [("{v} {o} 'v1000'", "%"), ("{s}similarity({v}, 'v') > 0", "")],
+    "citext": [("({v})::{s}citext {o} 'V1000'", "=")],
+    "hstore": [("{s}hstore('k', {v}) {o} 'k'::text", "->"), ("{s}hstore('k', {v}) {o} 'k=>1'::{s}hstore", "=")],
+    "ltree": [("{s}text2ltree(md5({v})) {o} 'a'::{s}ltree", "<")],
+}
+# The column of the views that `Generator.reader` makes.
+SEEN = "seen"
 
 T = TypeVar("T")
 
@@ -51,6 +63,7 @@ class Generator:
             (self.table, 2), (self.other_object, 4), (self.insert, 6), (self.index, 3), (self.constraint, 4), (self.foreign_key, 2),
             (self.alter_column, 7), (self.identity, 3), (self.alter_table, 3), (self.rename, 8), (self.move, 2), (self.partition, 3),
             (self.alter_sequence, 1), (self.alter_type, 1), (self.view, 1), (self.attachment, 4), (self.drop, 1),
+            (self.extension, 2), (self.row_function, 4), (self.reader, 7),
         ]
         first = [self.other_object, self.other_object, self.table, self.table, self.table]
         for kind in first + self.chance.choices([kind for kind, _ in kinds], [weight for _, weight in kinds], k=count):
@@ -61,6 +74,11 @@ class Generator:
 
     def next_rows(self) -> list[str]:
         return [self.insert(table) for table in self.relations("rp")]
+
+    def readings(self) -> list[str]:
+        """A query for each view and function that `reader` has made."""
+        views = [view for view in self.relations("v") if [column.name for column in self.columns(view)] == [SEEN]]
+        return [f"TABLE {view}" for view in views] + [f"SELECT unnest({function}())" for function in self.functions("text[]")]
 
     # What exists
 
@@ -78,11 +96,25 @@ class Generator:
         return self.query(f"SELECT quote_ident(nspname) FROM pg_namespace WHERE oid IN {USERS} ORDER BY oid")
 
     def functions(self, result: str) -> list[str]:
-        return self.query(f"SELECT oid::regproc::text FROM pg_proc WHERE pronamespace IN {USERS} AND prorettype = '{result}'::regtype ORDER BY oid")
+        return self.query(f"""SELECT oid::regproc::text FROM pg_proc WHERE pronamespace IN {USERS} AND prorettype = '{result}'::regtype
+                              AND oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e') ORDER BY oid""")
+
+    def row_functions(self, table: str, condition: str) -> list[tuple[str, str, bool]]:
+        """Each with its name alone, and whether the search path finds it."""
+        return self.postgres.execute(f"""
+            SELECT p.oid::regproc::text, quote_ident(proname), pg_function_is_visible(p.oid) FROM pg_proc p, pg_class
+            WHERE pg_class.oid = %s::regclass AND {condition} = reltype ORDER BY p.oid""".encode(), [table]).fetchall()
+
+    def extensions(self) -> list[tuple[str, str]]:
+        """With their schemas."""
+        query = "SELECT extname, extnamespace::regnamespace::text FROM pg_extension WHERE extname <> 'plpgsql' ORDER BY 1"
+        return self.postgres.execute(query).fetchall()
 
     def parts(self, catalog: str, prefix: str, table: str) -> list[str]:
         """The constraints, triggers or policies of a table."""
-        own = "AND NOT tgisinternal" if prefix == "tg" else ""
+        # PostgreSQL adds a constraint for each partition that a foreign key refers to.
+        own = {"tg": "AND NOT tgisinternal",
+               "con": "AND conparentid NOT IN (SELECT oid FROM pg_constraint whole WHERE whole.conrelid = pg_constraint.conrelid)"}.get(prefix, "")
         return self.query(f"SELECT quote_ident({prefix}name) FROM {catalog} WHERE {prefix}relid = %s::regclass {own} ORDER BY 1", table)
 
     def columns(self, table: str) -> list[Column]:
@@ -102,7 +134,7 @@ class Generator:
 
     def name(self, word: str) -> str:
         number = next(self.names)
-        return self.pick([f"{word}{number}"] * 8 + [f'"{word.title()} {number}"', f"{word}{number}_{'long' * 13}"])
+        return self.pick([f"{word}{number}"] * 8 + [f'"{word.title()} {number}"', f"{word}{number}_{'long' * 13}", f'"{self.pick(KEYWORDS)}"'])
 
     def new_name(self, word: str) -> str:
         return f"{self.pick(self.schemas())}.{self.name(word)}"
@@ -255,7 +287,7 @@ class Generator:
     def movable(self) -> str:
         return self.pick([f"SEQUENCE {name}" for name in self.relations("S")] + [f"VIEW {name}" for name in self.relations("v")]
                          + [f"TYPE {name}" for name in self.types("ec")] + [f"DOMAIN {name}" for name in self.types("d")]
-                         + [f"FUNCTION {name}" for name in self.functions("bigint") + self.functions("trigger")])
+                         + [f"FUNCTION {name}" for result in ("bigint", "trigger", "text", "text[]") for name in self.functions(result)])
 
     def move(self) -> str:
         what = self.movable() if self.chance.random() < 0.4 else f"TABLE {self.pick(self.relations('rp'))}"
@@ -289,6 +321,44 @@ class Generator:
         (left, shown), (right, other) = self.some_column("rpv"), self.some_column()
         return (f"CREATE VIEW {self.new_name('v')} AS SELECT a.{shown.name}, b.{other.name} AS {self.name('c')} FROM {left} a, {right} b "
                 f"WHERE b.{other.name} IS NOT NULL")
+
+    def extension(self) -> str:
+        name, schema = self.pick(list(EXTENSIONS)), self.pick(self.schemas())
+        if name in dict(self.extensions()):
+            return f"ALTER EXTENSION {name} SET SCHEMA {schema}"
+        return f"CREATE EXTENSION {name} SCHEMA {schema}"
+
+    def row_function(self) -> str:
+        """It returns the rows of a table, or takes one."""
+        table, column = self.some_column()
+        value = self.pick(["to_jsonb(r)", f"r.{column.name}", f"($1).{column.name}"])
+        return self.pick([
+            f"CREATE FUNCTION {self.new_name('rows')}() RETURNS SETOF {table} STABLE BEGIN ATOMIC SELECT a FROM {table} a; END",
+            f"CREATE FUNCTION {self.new_name('m')}(r {table}) RETURNS text STABLE RETURN ({value})::text",
+        ])
+
+    def reader(self) -> str:
+        """A view or a standard body that reads a column or a whole row, from a table or from a function."""
+        table, column = self.some_column()
+        sources = [table, f"unnest(ARRAY(SELECT b FROM {table} b))"]
+        sources += [f"{function}()" for function, _, _ in self.row_functions(table, "prorettype")] * 3
+        source = self.pick(sources)
+        # A restore may reorder the columns of a child, and PostgreSQL dumps the aliases of a function by position.
+        if source != table and self.query("SELECT 1 FROM pg_inherits WHERE inhrelid = %s::regclass", table):
+            raise NothingFits
+        values = [f"a.{column.name}", column.name, "to_jsonb(a)"]
+        if source == table:
+            for function, name, is_visible in self.row_functions(table, "proargtypes[0]"):
+                values += [f"{function}(a)", *[f"a.{name}"] * is_visible]
+        value = f"({self.pick(values)})::text"
+        if (extensions := self.extensions()) and self.chance.random() < 0.5:
+            name, schema = self.pick(extensions)
+            expression, symbol = self.pick(EXTENSIONS[name])
+            prefix, operator = ("", symbol) if schema == "public" else (f"{schema}.", f"OPERATOR({schema}.{symbol})")
+            value = f"({expression.format(v=value, s=prefix, o=operator)})::text"
+        query = f"SELECT {value} AS {SEEN} FROM {source} a"
+        return self.pick([f"CREATE VIEW {self.new_name('v')} AS {query}",
+                          f"CREATE FUNCTION {self.new_name('b')}() RETURNS text[] STABLE RETURN ARRAY({query})"])
 
     def attachment(self) -> str:
         table, column = self.some_column()
