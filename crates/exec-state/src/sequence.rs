@@ -173,6 +173,7 @@ impl Sequences {
     pub(crate) fn forget_dropped(&self, catalog: &Snapshot) {
         let now = self.env.clock().monotonic();
         self.client.server.forget_dropped(catalog, now);
+        self.fresh.forget_dropped(catalog);
         self.last_blocks.lock().retain(|id, (sequence, last_block)| {
             // A task that is fetching a block has a second reference.
             let last = Arc::get_mut(last_block).and_then(|last| *last.get_mut());

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use base::Timestamp;
 use base::encoding::{put_i64, take_i64};
 use base::map::HashMap;
-use catalog::{DescriptorId, IndexId, keys};
+use catalog::{DescriptorId, IndexId, Snapshot, keys};
 use parking_lot::Mutex;
 use txn::Transaction;
 
@@ -51,6 +51,12 @@ impl FreshValues {
 
     pub(crate) fn is_wanted(&self, sequence: DescriptorId) -> bool {
         self.tickets.lock().contains_key(&sequence)
+    }
+
+    /// Frees the tickets and surveys of what this catalog does not have.
+    pub(crate) fn forget_dropped(&self, catalog: &Snapshot) {
+        self.tickets.lock().retain(|sequence, _| catalog.sequence_by_id(*sequence).is_some());
+        self.surveys.lock().retain(|(table, _), _| catalog.table_by_id(*table).is_some());
     }
 
     /// In the transaction that reserves a block: takes its fresh part.

@@ -13,6 +13,8 @@ use super::Invocation;
 base::threshold! {
     /// The compiled routines that a session caches.
     ROUTINES_MAX: usize = 256, Count "cache.routines", drawn 1..=4;
+    /// The texts of the compiled routines that a session caches. Each variant counts.
+    TEXT_BYTES_MAX: usize = 4 << 20, Bytes "cache.routine_text_bytes", drawn 64..=(4 << 10);
     /// The compiled variants of one routine that a session caches.
     VARIANTS_MAX: usize = 64, Count "cache.routine_variants", drawn 1..=4;
 }
@@ -64,7 +66,8 @@ impl RoutineCache {
             return Ok(value);
         }
         let mut all = self.0.lock();
-        if all.len() >= ROUTINES_MAX.get() {
+        let text_bytes: usize = all.values().flatten().map(|variant| variant.routine.body.len()).sum();
+        if all.len() >= ROUTINES_MAX.get() || text_bytes >= TEXT_BYTES_MAX.get() {
             all.clear();
         }
         let variants = all.entry(id).or_default();
