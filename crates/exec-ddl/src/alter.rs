@@ -176,6 +176,8 @@ impl Ddl<'_> {
             new.store_not_null(NotNull { name: new_name.to_owned(), ..constraint });
             return self.put_table(new).map(drop);
         }
+        let index = old.indexes.iter().find(|index| index.constraint && index.name == name);
+        let views = index.map(|index| self.rename_index_in_views(old.id, index, new_name)).transpose()?;
         let checks = new.checks.iter_mut().map(|c| &mut c.name);
         let keys = new.foreign_keys.iter_mut().map(|k| &mut k.name);
         let indexes = new.indexes.iter_mut().filter(|i| i.constraint).map(|i| &mut i.name);
@@ -189,7 +191,7 @@ impl Ddl<'_> {
             option.1 = new_name.to_owned();
         }
         self.put_table(new)?;
-        Ok(())
+        views.map_or(Ok(()), |views| self.put_views(views))
     }
 
     /// RENAME TO, SET SCHEMA and OWNER TO.

@@ -141,11 +141,11 @@ impl Ddl<'_> {
     pub(super) fn rename_index(&mut self, table: DescriptorId, index: IndexId, new_name: &str) -> Result<()> {
         let mut table = (*self.table(table)?).clone();
         self.is_taken(table.schema, new_name, false)?;
-        if let Some(found) = table.indexes.iter_mut().find(|i| i.id == index) {
-            found.name = new_name.to_owned();
-        }
+        let Some(found) = table.indexes.iter_mut().find(|i| i.id == index) else { return Ok(()) };
+        let views = self.rename_index_in_views(table.id, found, new_name)?;
+        found.name = new_name.to_owned();
         self.put_table(table)?;
-        Ok(())
+        self.put_views(views)
     }
 }
 

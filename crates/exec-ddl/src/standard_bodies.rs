@@ -35,7 +35,13 @@ impl Ddl<'_> {
         let mut out = Vec::new();
         for routine in self.catalog().routines(self.database()).filter(|routine| routine.has_standard_body) {
             // A relation in a literal, and a schema, are no dependencies.
-            let may_name = self.catalog().may_name(&routine.body, &["public".to_owned()], id);
+            let may_name = match change {
+                // Quotes in the name are doubled in the text.
+                Renaming::Index { old, .. } => {
+                    routine.body.contains(old.split(['"', '\'']).next().unwrap_or(old))
+                }
+                _ => self.catalog().may_name(&routine.body, &["public".to_owned()], id),
+            };
             // A function or a column may give the body rows of a table, or values of a type.
             if !(may_name || users.contains(routine.id) || routine.depends_on.contains(&id)) {
                 continue;

@@ -102,6 +102,7 @@ impl Ddl<'_> {
             Renaming::Object { id, .. }
             | Renaming::Home { id, .. }
             | Renaming::Column { table: id, .. }
+            | Renaming::Index { table: id, .. }
             | Renaming::Label { ty: id, .. } => Some(id),
             Renaming::Schema { old, .. } => {
                 self.catalog().schema(self.database(), old).map(|schema| schema.id)
@@ -174,6 +175,24 @@ impl Ddl<'_> {
             out.0.extend(self.renamed_queries(vec![view], Renaming::Object { id, name: &shown })?);
         }
         Ok(out)
+    }
+
+    /// The same for an index or its constraint.
+    pub(super) fn rename_index_in_views(
+        &self,
+        table: DescriptorId,
+        index: &IndexDescriptor,
+        name: &str,
+    ) -> Result<RenamedViews> {
+        let change = Renaming::Index { table, oid: index.oid, old: &index.name, name };
+        let search = self.search_for(change);
+        let is_changed =
+            |text: &sql::ViewText<'_>| text.renamed(&[change]).is_ok_and(|new| new != text.text());
+        let views = self.catalog().mentioning(self.database(), &index.name).tables();
+        let views = views.filter(|view| self.with_view_text(view, is_changed) == Some(true));
+        let views = views.map(|view| view.id).collect();
+        drop(search);
+        self.rename_in_views(views, change)
     }
 
     /// Writes the new queries, after the name has changed. Returns 0A000 if one of them cannot be bound any more.

@@ -131,3 +131,21 @@ ALTER TABLE shapes.figure RENAME tag TO label;
 INSERT INTO shapes.figure DEFAULT VALUES RETURNING *;
 INSERT INTO shapes.figure (label) VALUES ('never');
 INSERT INTO circle VALUES (5, 'never');
+-- A body assigns to a field, names a constraint, and calls a function of its parameter as a field.
+CREATE TYPE extent AS (wide int, tall int);
+CREATE TABLE frame (id int PRIMARY KEY, size extent);
+CREATE FUNCTION surface(extent) RETURNS int RETURN $1.wide * $1.tall;
+CREATE FUNCTION twice_surface(e extent) RETURNS int RETURN 2 * e.surface;
+CREATE PROCEDURE widen() BEGIN ATOMIC INSERT INTO frame VALUES (1, NULL) ON CONFLICT ON CONSTRAINT frame_pkey DO UPDATE SET size.wide = 9; END;
+CREATE VIEW frame_key AS SELECT 'frame_pkey'::regclass::text AS name;
+INSERT INTO frame VALUES (1, '(1,2)');
+ALTER TYPE extent RENAME ATTRIBUTE wide TO across;
+ALTER TYPE extent RENAME ATTRIBUTE tall TO wide;
+ALTER TABLE frame RENAME CONSTRAINT frame_pkey TO frame_id;
+ALTER INDEX frame_id RENAME TO frame_number;
+CALL widen();
+SELECT size, twice_surface(size), name FROM frame, frame_key;
+-- The whole row of a function has the names of its type, although a dump gives its columns aliases.
+CREATE VIEW extents AS SELECT to_jsonb(e) FROM unnest(ARRAY(SELECT size FROM frame)) e (a, b);
+ALTER TYPE extent RENAME ATTRIBUTE across TO breadth;
+SELECT * FROM extents;

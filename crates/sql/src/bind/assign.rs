@@ -104,6 +104,7 @@ impl Binder<'_> {
                     if let Some((at, field)) =
                         fields.iter().enumerate().find(|(_, field)| field.name == name.text)
                     {
+                        self.note_field(ty, at, name.pos);
                         steps.push(Step::Field(at));
                         ty = field.ty.ty;
                     }

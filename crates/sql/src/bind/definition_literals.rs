@@ -212,7 +212,7 @@ impl Binder<'_> {
         let (schema, (relation, id, _)) = found?;
         let schema = self.catalog.schema_by_id(schema).filter(|schema| schema.temporary.is_none());
         let full = schema.zip(name.last()).map(|(schema, name)| qualified(&schema.name, name));
-        self.note_literal_relation(relation, full.as_deref(), pos);
+        self.note_literal_relation(relation, id, full.as_deref(), pos);
         Some((id.0, full))
     }
 

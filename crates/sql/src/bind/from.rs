@@ -394,6 +394,10 @@ impl Binder<'_> {
         }
         let lists_columns = bound.iter().any(|call| call.0 == sql_eval::sql_json::table::NAME)
             || calls.iter().any(|call| !call.columns.is_empty());
+        let returns = match bound.as_slice() {
+            [(function, args, _)] => super::result_types::row_of(function, args),
+            _ => None,
+        };
         let mut rel = Rel::Functions { calls: bound, ordinality, cols: cols.clone() };
         if !pending.is_empty() {
             // Subqueries in arguments run first, and the function reads their results.
@@ -410,6 +414,7 @@ impl Binder<'_> {
         };
         let mut item = self.item(Some(&name), cols, alias, pos)?;
         item.scalar = only_scalar && !ordinality;
+        item.returns = returns.filter(|row| !ordinality && row.fields().len() == item.cols.len());
         if let Some(alias) = alias.filter(|alias| alias.columns.is_empty() && !lists_columns) {
             self.note_function_columns(alias.name.pos, &item.cols);
         }

@@ -180,6 +180,7 @@ impl Binder<'_> {
                 lateral_bad: false,
                 scalar: false,
                 optional: false,
+                returns: None,
             });
         }
         if let Some(alias) = alias {

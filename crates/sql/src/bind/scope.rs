@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{DescriptorId, IndexKeyKind, RelationKind};
+use datum::composite::CompositeType;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use smol_str::SmolStr;
@@ -44,6 +45,8 @@ pub(crate) struct ScopeItem {
     pub(crate) scalar: bool,
     /// It is on the nullable side of an outer join.
     pub(crate) optional: bool,
+    /// A function that returns rows of this type.
+    pub(crate) returns: Option<&'static CompositeType>,
 }
 
 impl ScopeItem {
@@ -60,6 +63,7 @@ impl ScopeItem {
             lateral_bad: false,
             scalar: false,
             optional: false,
+            returns: None,
         }
     }
 }
@@ -312,6 +316,8 @@ pub(crate) struct WholeRow {
     pub(crate) absent: Vec<ColId>,
     /// The table or view, if it is a row of one.
     pub(crate) table: Option<DescriptorId>,
+    /// See [`ScopeItem::returns`].
+    pub(crate) returns: Option<&'static CompositeType>,
 }
 
 /// What a name refers to.
@@ -580,7 +586,7 @@ impl Binder<'_> {
     pub(super) fn whole_row(&self, item: &ScopeItem) -> WholeRow {
         let cols: Vec<ScopeCol> = item.cols.iter().filter(|c| !c.hidden).cloned().collect();
         if !item.optional {
-            return WholeRow { cols, absent: Vec::new(), table: item.table };
+            return WholeRow { cols, absent: Vec::new(), table: item.table, returns: item.returns };
         }
         let table = item.table.and_then(|id| self.catalog.table_by_id(id));
         let key = table.as_ref().and_then(|table| match table.indexes.first()?.keys.first()?.what {
@@ -596,7 +602,7 @@ impl Binder<'_> {
             Some(key) => vec![key.id],
             None => cols.iter().map(|c| c.id).collect(),
         };
-        WholeRow { cols, absent, table: item.table }
+        WholeRow { cols, absent, table: item.table, returns: item.returns }
     }
 
     /// Whether the binder is in an expression that the catalog keeps as text, such as a check.
@@ -640,8 +646,11 @@ impl Binder<'_> {
         };
         let table = table
             .filter(|table| table.kind != RelationKind::Virtual && names_of(table).len() == row.cols.len());
-        let names =
-            table.as_deref().map_or_else(|| row.cols.iter().map(|c| c.name.clone()).collect(), names_of);
+        let names: Arc<[SmolStr]> = match (table.as_deref(), row.returns) {
+            (Some(table), _) => names_of(table),
+            (None, Some(ty)) => ty.fields().iter().map(|field| field.name.clone()).collect(),
+            (None, None) => row.cols.iter().map(|c| c.name.clone()).collect(),
+        };
         let value = self.unless_absent(Expr::Row(fields, Some(names)), &row.absent);
         match table {
             Some(table) => Expr::Cast {

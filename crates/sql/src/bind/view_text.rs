@@ -63,6 +63,17 @@ pub enum Renaming<'a> {
         /// The name of its new schema.
         schema: &'a str,
     },
+    /// An index, or the constraint that it belongs to.
+    Index {
+        /// Its table.
+        table: DescriptorId,
+        /// Its OID.
+        oid: DescriptorId,
+        /// Its name.
+        old: &'a str,
+        /// Its new name.
+        name: &'a str,
+    },
     /// A schema.
     Schema {
         /// Its name.
@@ -112,8 +123,10 @@ pub(crate) struct Mentions {
     sequences: Vec<(DescriptorId, Pos)>,
     /// The tables and views that literals of regclass name.
     literal_tables: Vec<(DescriptorId, Pos)>,
-    /// Literals of regclass that name an index, with the schema and the name of that.
-    literal_indexes: BTreeMap<Pos, String>,
+    /// Literals of regclass that name an index, with the OID, and the schema and the name of that.
+    literal_indexes: BTreeMap<Pos, (DescriptorId, String)>,
+    /// The names of constraints in ON CONFLICT.
+    arbiters: Vec<(DescriptorId, Pos)>,
     /// The primary keys that GROUP BY relies on, and the constraints that ON CONFLICT names.
     pub(super) constraints: BTreeSet<DescriptorId>,
     /// The extensions, operators and casts that it uses.
@@ -302,6 +315,12 @@ impl Mentions {
                 {
                     exact = self.exact_calls(text, &tokens, &|it| is_it(it) || has_name(it), &|_| None).0;
                 }
+            }
+            Renaming::Index { oid, name, .. } => {
+                for (_, pos) in self.arbiters.iter().filter(|(own, _)| *own == oid) {
+                    out.push((*pos as usize..at(*pos)?.end as usize, quote_identifier(name)));
+                }
+                out.extend(self.renamed_index_edits(text, &tokens, oid, name));
             }
             Renaming::Home { id, schema } => out.extend(self.home_edits(text, &tokens, id, schema)),
             Renaming::Schema { old, name } => {
@@ -775,6 +794,14 @@ impl Binder<'_> {
     pub(super) fn note_constraint(&mut self, oid: DescriptorId) {
         if let Some(mentions) = self.noted() {
             mentions.constraints.insert(oid);
+        }
+    }
+
+    /// The constraint that ON CONFLICT names.
+    pub(super) fn note_arbiter(&mut self, oid: DescriptorId, name: &Name) {
+        self.note_constraint(oid);
+        if let Some(mentions) = self.noted() {
+            mentions.arbiters.push((oid, name.pos));
         }
     }
 

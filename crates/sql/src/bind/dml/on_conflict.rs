@@ -178,7 +178,7 @@ impl Binder<'_> {
             ConflictTarget::Constraint(name) => {
                 match table.indexes.iter().find(|i| i.constraint && i.name == name.text.as_str()) {
                     Some(index) => {
-                        self.note_constraint(index.oid);
+                        self.note_arbiter(index.oid, name);
                         Ok(Some(index.id))
                     }
                     None => Err(Error::new(

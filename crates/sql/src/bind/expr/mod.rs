@@ -126,6 +126,14 @@ impl Binder<'_> {
                 self.ctx.session.note_new_feature("notation table.function");
                 return Ok(call);
             }
+            // The same for a parameter.
+            (Err(missing), [row, last])
+                if missing.code() == sqlstate::UNDEFINED_TABLE
+                    && self.variable_named(&name[..1])?.is_some_and(|value| value.ty().is_row()) =>
+            {
+                let row = ast::Expr { kind: ExprKind::Column(vec![row.clone()]), pos };
+                return self.computed_field(row, last)?.ok_or(missing);
+            }
             // SYSTEM_USER is no key word here, so that a column of this name keeps working.
             (Err(missing), [only])
                 if only.text == "system_user" && missing.code() == sqlstate::UNDEFINED_COLUMN =>

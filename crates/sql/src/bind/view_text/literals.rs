@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use catalog::names::name_parts;
 use catalog::{DescriptorId, Doubt, Relation};
 use datum::datetime::TimeZone;
 use datum::{Datum, Type};
@@ -10,7 +11,7 @@ use smol_str::SmolStr;
 use super::{Edit, Mentions, source};
 use crate::bind::Binder;
 use crate::bind::definition_literals::fixed_text;
-use crate::deparse::quote_string;
+use crate::deparse::{qualified, quote_string};
 use crate::logical::ColId;
 use crate::parse::ast::{NO_POS, Pos};
 use crate::parse::lexer::{self, Tok, Token};
@@ -73,8 +74,24 @@ impl Mentions {
     /// Gives the indexes in literals their schemas.
     pub(super) fn index_edits(&self, text: &str, tokens: &[Token]) -> Vec<Edit> {
         let edit = |token: &Token| {
-            let name = self.literal_indexes.get(&token.pos).filter(|_| string(text, token).is_some())?;
+            let (_, name) = self.literal_indexes.get(&token.pos).filter(|_| string(text, token).is_some())?;
             Some((token.pos as usize..token.end as usize, quote_string(name)))
+        };
+        tokens.iter().filter_map(edit).collect()
+    }
+
+    /// The literals with the new name of an index.
+    pub(super) fn renamed_index_edits(
+        &self,
+        text: &str,
+        tokens: &[Token],
+        oid: DescriptorId,
+        new: &str,
+    ) -> Vec<Edit> {
+        let edit = |token: &Token| {
+            let (_, name) = self.literal_indexes.get(&token.pos).filter(|(own, _)| *own == oid)?;
+            let schema = name_parts(name).into_iter().next().filter(|_| string(text, token).is_some())?;
+            Some((token.pos as usize..token.end as usize, quote_string(&qualified(&schema, new))))
         };
         tokens.iter().filter_map(edit).collect()
     }
@@ -116,12 +133,20 @@ impl Binder<'_> {
     }
 
     /// A literal of regclass. `name` has the schema, unless that is temporary.
-    pub(crate) fn note_literal_relation(&mut self, relation: Relation, name: Option<&str>, pos: Pos) {
+    pub(crate) fn note_literal_relation(
+        &mut self,
+        relation: Relation,
+        oid: DescriptorId,
+        name: Option<&str>,
+        pos: Pos,
+    ) {
         let Some(mentions) = self.noted().filter(|_| pos != NO_POS) else { return };
         match relation {
             Relation::Table(id) => mentions.literal_tables.push((id, pos)),
             Relation::Sequence(id) => mentions.sequences.push((id, pos)),
-            Relation::Index(..) => mentions.literal_indexes.extend(name.map(|name| (pos, name.to_owned()))),
+            Relation::Index(..) => {
+                mentions.literal_indexes.extend(name.map(|name| (pos, (oid, name.to_owned()))))
+            }
         }
     }
 
