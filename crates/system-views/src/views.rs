@@ -1,5 +1,6 @@
 //! pg_tables, pg_views and other views of PostgreSQL over the tables of `relations.rs`.
 
+use catalog::access::Privileges;
 use catalog::system_tables::pg_catalog::*;
 use catalog::{ColumnId, RelationKind, TableDescriptor, TableStatistics};
 use datum::{Batch, Datum, Result};
@@ -97,6 +98,10 @@ fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let rights = ctx.viewer()?.rights;
     for table in ctx.tables() {
         let Some(found) = ctx.catalog.snapshot.statistics(table.id) else { continue };
+        let is_own = ctx.catalog.temporary == Some(table.schema);
+        if !is_own && rights.require(table.schema, Privileges::USAGE).is_err() {
+            continue;
+        }
         for column in shown_columns(table).filter(|column| rights.may_see(table.id, &[column.id])) {
             let Some(values) = column_statistics(&found, column.id, column.ty.ty) else { continue };
             let names = [
