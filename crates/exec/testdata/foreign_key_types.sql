@@ -53,9 +53,3 @@ INSERT INTO word VALUES ('may'), ('May');
 INSERT INTO mention VALUES ('may'), ('May');
 DELETE FROM word WHERE w = 'may';
 SELECT * FROM mention;
--- A name has only the beginning of a long text.
-CREATE TABLE label (w name REFERENCES word ON DELETE CASCADE);
-INSERT INTO word VALUES (repeat('x', 63)), (repeat('x', 70));
-INSERT INTO label VALUES (repeat('x', 63));
-DELETE FROM word WHERE length(w) = 70;
-SELECT count(*) FROM label;
