@@ -29,3 +29,7 @@ SELECT '{pg_class}'::regclass[]::varchar(4)[], ARRAY(SELECT ROW('"user"'::regcla
 PREPARE within(text[]) AS SELECT relname FROM pg_class WHERE relnamespace = ANY ($1::regnamespace[]) AND relkind = 'r';
 EXECUTE within('{order}');
 SELECT '{absent}'::text[]::regclass[];
+-- Records show names at any depth. An overloaded function or operator has its schema.
+SELECT ARRAY[ROW(t, 1)], ROW(ROW(t)), ROW(ARRAY[ROW(t)])::text FROM (SELECT 'pg_class'::regclass) s (t);
+COPY (SELECT ROW('pg_class'::regclass)) TO STDOUT;
+SELECT 1317::regproc, 177::regproc, 551::regoper, '||/'::regoper;

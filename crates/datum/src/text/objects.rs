@@ -14,12 +14,22 @@ pub fn has_names(ty: Type) -> bool {
     }
 }
 
+/// Whether the text of some values of a type has names of objects.
+pub fn may_have_names(ty: Type) -> bool {
+    ty.innermost() == Type::Record || has_names(ty)
+}
+
 /// Whether the text of this value has names of objects.
 pub fn value_has_names(value: &Datum, ty: Type) -> bool {
     match value {
         Datum::Oid(_) => ty.is_object(),
+        Datum::Array(array) if array.element == Type::Record => {
+            array.items.iter().any(|item| value_has_names(item, Type::Record))
+        }
         Datum::Array(array) => has_names(array.element),
-        Datum::Record(record) => record.types.iter().any(|ty| has_names(*ty)),
+        Datum::Record(record) => record.fields.iter().zip(&record.types).any(|(field, ty)| {
+            if ty.innermost() == Type::Record { value_has_names(field, *ty) } else { has_names(*ty) }
+        }),
         _ => false,
     }
 }
@@ -45,7 +55,7 @@ pub fn from_text(
 pub fn with_names(value: &Datum, ty: Type, name: &dyn Fn(u32, Type) -> Result<Datum>) -> Result<Datum> {
     match value {
         Datum::Oid(oid) if ty.is_object() => name(*oid, ty),
-        Datum::Array(array) if has_names(ty) || has_names(array.element) => {
+        Datum::Array(array) if has_names(ty) || value_has_names(value, ty) => {
             let element = ty.element().unwrap_or(array.element);
             let items = array.items.iter().map(|item| with_names(item, element, name));
             let shown = if element.is_object() { Type::Text } else { Type::Record };

@@ -57,7 +57,7 @@ impl Session {
             ends.push(out.len());
         }
         let settings = state.session.format.clone();
-        let has_names = types.iter().any(|ty| datum::text::objects::has_names(*ty));
+        let has_names = types.iter().any(|ty| datum::text::objects::may_have_names(*ty));
         let session = state.session.clone();
         let mut count = 0;
         let mut unsent_rows = 0;

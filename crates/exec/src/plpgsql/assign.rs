@@ -204,7 +204,7 @@ impl Interpreter<'_, '_> {
         }
         datum::value_limit::check_quoting(&value.datum)?;
         let session = self.frame.session();
-        if !value.ty.innermost().is_object() {
+        if !datum::text::objects::may_have_names(value.ty) {
             return Ok(datum::text::to_string(&value.datum, value.ty, &session.format));
         }
         let named = system_views::named_object(&session.catalog, value.ty, &value.datum);

@@ -71,7 +71,7 @@ impl<'r, 's> Output<'r, 's> {
     }
 
     fn is_object(&self, column: usize) -> bool {
-        datum::text::objects::has_names(self.types[column].ty)
+        datum::text::objects::may_have_names(self.types[column].ty)
             && self.formats.get(column) != Some(&Format::Binary)
     }
 

@@ -464,7 +464,17 @@ pub(super) fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) 
             };
             snapshot.present_routine(id).map(|routine| show(catalog, &routine))
         }
-        Type::RegProc => proc_by_oid(id.0).map(|p| quote_identifier(p.name)),
+        Type::RegProc => proc_by_oid(id.0).map(|p| {
+            // Most recent overloads are those of PostgreSQL 16 to 18.
+            let exists = |oid: u32| catalog.compatibility.is_18() || !sql_eval::recent::is_function(oid);
+            let is_other = |oid: u32| {
+                oid != 0 && oid != id.0 && exists(oid) && datum::extensions::of_member(oid).is_none()
+            };
+            let is_overloaded = datum::extensions::of_member(id.0).is_none()
+                && sql_eval::recent::overloads(p.name).any(is_other);
+            // As in PostgreSQL, a name that does not tell the function has its schema.
+            format!("{}{}", if is_overloaded { "pg_catalog." } else { "" }, quote_identifier(p.name))
+        }),
         Type::RegProcedure => proc_by_oid(id.0)
             .map(|p| format!("{}({})", quote_identifier(p.name), argument_list(p).replace(", ", ","))),
         Type::RegOper | Type::RegOperator | Type::RegConfig | Type::RegDictionary
@@ -484,7 +494,8 @@ pub(super) fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) 
             let found = sql_eval::function::all_operators().iter().find(|o| o.oid == id.0);
             found.map(|o| {
                 if ty == Type::RegOper {
-                    return format!("pg_catalog.{}", o.symbol);
+                    let is_overloaded = sql_eval::function::operators(o.symbol).len() > 1;
+                    return format!("{}{}", if is_overloaded { "pg_catalog." } else { "" }, o.symbol);
                 }
                 let args = proc_by_oid(o.function.oid)
                     .map(|p| argument_list(p).replace(", ", ","))
