@@ -25,3 +25,6 @@ CREATE TABLE town (name text DEFAULT N'none  ');
 INSERT INTO town VALUES (N'Chur '), (DEFAULT);
 CREATE VIEW known AS SELECT name || '|' AS name, N'x ' = 'x' AS same FROM town WHERE name IN (N'Chur  ', N'none');
 SELECT * FROM known ORDER BY name;
+-- The text of a definition does not say character[], which would cut each element to one character.
+CREATE VIEW codes AS SELECT '{ab}'::bpchar[] AS list;
+SELECT pg_get_viewdef('codes');

@@ -545,7 +545,7 @@ impl<'a> Printer<'a> {
                         _ => "?".to_owned(),
                     })
                     .collect();
-                if known == datum::Type::Bpchar && numbers.is_empty() && !ty.array {
+                if known == datum::Type::Bpchar && numbers.is_empty() {
                     name = "bpchar".to_owned();
                 }
                 // Without quotes, `bit` means bit(1).
