@@ -14,6 +14,6 @@ def servers():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", [*range(6), 197])
+@pytest.mark.parametrize("seed", [*range(6), 8])
 def test_the_dump_of_each_side_restores_on_the_other(servers, seed):
     servers.check(seed)

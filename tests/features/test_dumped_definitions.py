@@ -50,6 +50,14 @@ def test_a_body_a_view_and_a_policy_name_their_schemas(session, value, expected)
         assert all("OPERATOR(tools.=)" in text for text in (function, view, policy))
 
 
+def test_the_operator_of_an_extension_follows_its_schema(session):
+    """The text kept the old name of the schema."""
+    session.execute(f"""{SCHEMA}
+        CREATE FUNCTION public.f() RETURNS boolean RETURN 'a'::text OPERATOR(TOOLS.%) 'a';
+        ALTER SCHEMA tools RENAME TO kit""")
+    assert "OPERATOR(kit.%)" in one(session, "SELECT pg_get_functiondef('public.f'::regproc)")
+
+
 def test_a_key_without_overlaps_is_a_replica_identity(session):
     session.execute("""
         CREATE TABLE stay (room int4range NOT NULL, nights daterange NOT NULL, CONSTRAINT once UNIQUE (room, nights WITHOUT OVERLAPS));

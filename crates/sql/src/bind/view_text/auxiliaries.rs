@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use catalog::names::name_parts;
 use catalog::{AuxiliaryDescriptor, AuxiliaryKind, DescriptorId};
 use datum::Result;
 use sql_eval::Expr;
@@ -120,10 +121,14 @@ impl Mentions {
     pub(super) fn schema_edits(&self, text: &str, tokens: &[Token], old: &str, new: &str) -> Vec<Edit> {
         let (old, new) = (quote_identifier(old), quote_identifier(new));
         let mut edits = Vec::new();
-        for pos in self.operators.keys() {
-            let schema = tokens.get(tokens.partition_point(|token| token.pos < *pos) + 2);
-            let schema = schema.filter(|token| source(text, token) == old);
-            edits.extend(schema.map(|token| (token.pos as usize..token.end as usize, new.clone())));
+        for (_, pos) in &self.homes {
+            if let [word, open, schema, ..] = &tokens[tokens.partition_point(|token| token.pos < *pos)..]
+                && word.kw == K::OPERATOR
+                && open.tok == Tok::Punct(b'(')
+                && name_parts(source(text, schema)) == name_parts(&old)
+            {
+                edits.push((schema.pos as usize..schema.end as usize, new.clone()));
+            }
         }
         let [old, new] = [old, new].map(|name| format!("'{}.", name.replace('\'', "''")));
         for start in self
