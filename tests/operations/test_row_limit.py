@@ -1,5 +1,8 @@
 """The limit of a row follows the memory of the nodes."""
 
+import pathlib
+from concurrent.futures import ThreadPoolExecutor
+
 import psycopg
 import pytest
 
@@ -44,3 +47,18 @@ def test_a_stored_row_above_the_limit_can_be_read_restored_shortened_and_deleted
     node.sql("UPDATE wide SET b = '' WHERE id = 1")
     node.sql("DELETE FROM wide WHERE id = 2")
     assert node.sql("SELECT id, length(a) + length(b) FROM wide") == [(1, 9 * MIB)]
+
+
+@pytest.mark.long
+def test_many_writers_of_wide_rows_at_one_gateway_stay_within_the_memory(cluster):
+    nodes = cluster(3, flags=SMALL)
+    nodes.await_replicas()
+    nodes[0].sql(TABLE)
+    with ThreadPoolExecutor(9) as pool:
+        list(pool.map(lambda key: insert(nodes[0], key, 15), range(9)))
+    assert nodes[0].sql("SELECT count(*) FROM wide") == [(9,)]
+    for node in nodes:
+        status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
+        peak, of_files = (int(status.split(field)[1].split()[0]) << 10 for field in ("VmHWM:", "RssFile:"))
+        print(f"node {node.number}: {peak // MIB} MiB, {of_files // MIB} of them for the program")
+        assert peak - of_files < 512 * MIB

@@ -72,6 +72,8 @@ pub struct Coordinator {
     pub(crate) footprints: Footprints,
     /// One for each block that loaders may have in flight.
     pub(crate) load_permits: tokio::sync::Semaphore,
+    /// See [`Coordinator::admit_wide_row`].
+    pub(crate) wide_row_permits: Arc<tokio::sync::Semaphore>,
     /// Transactions that have ended without writing, and are still releasing their locks.
     pub(crate) unlocking: Registry,
     pub(crate) peers: Option<Arc<dyn Peers>>,
@@ -110,6 +112,9 @@ impl Coordinator {
             last_roll_call: tokio::sync::Mutex::default(),
             local_fence_ts: parking_lot::Mutex::default(),
             footprints: Footprints::default(),
+            wide_row_permits: Arc::new(tokio::sync::Semaphore::new(
+                crate::wide_rows::WIDE_ROW_PERMITS as usize,
+            )),
             load_permits: tokio::sync::Semaphore::new(crate::loader::NODE_BLOCKS_AT_ONCE.get()),
             unlocking: Registry::default(),
             peers: parts.peers,

@@ -94,6 +94,8 @@ pub struct Transaction {
     pub(crate) ahead: ReadsAhead,
     /// See [`Transaction::refuse_wide_reads`].
     pub(crate) wide_read_refusal: Weak<AtomicBool>,
+    /// The size of the largest value that it has written.
+    widest_row_bytes: usize,
 }
 
 impl Transaction {
@@ -134,6 +136,7 @@ impl Transaction {
             rows_read: 0,
             ahead: ReadsAhead::default(),
             wide_read_refusal: Weak::new(),
+            widest_row_bytes: 0,
             coordinator,
         }
     }
@@ -237,6 +240,7 @@ impl Transaction {
     pub fn put(&mut self, key: Key, value: Bytes) -> Result<(), Error> {
         self.check_writable()?;
         self.coordinator.check_row_size(value.len())?;
+        self.widest_row_bytes = self.widest_row_bytes.max(value.len());
         self.overwrite_deferred(&key);
         self.footprint.note(&key);
         self.buffer.put(key, Some(value))
@@ -404,6 +408,10 @@ impl Transaction {
             self.commit_read_only();
             return Ok(Committed { commit_ts: None, pieces: 0 });
         }
+        let _permits = match self.widest_row_bytes > crate::wide_rows::WIDE_ROW_BYTES {
+            true => self.coordinator.admit_wide_row(self.widest_row_bytes).await?,
+            false => None,
+        };
         self.end_check();
         if !self.deferred.is_empty() {
             self.settle_undone().await?;

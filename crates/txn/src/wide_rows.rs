@@ -8,11 +8,13 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use base::version::Version;
 use bytes::Bytes;
 use datum::error::sqlstate;
 use proto::{BoxFuture, GetRequest, KvError, LockPurpose, Request, Response};
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::coordinator::Coordinator;
 use crate::error::Error;
@@ -27,6 +29,12 @@ const OLDER_ROW_BYTES_MAX: usize = (16 << 20) - (4 << 10);
 const MEMORY_PER_ROW: u64 = 32;
 /// Allowed with any memory. A leaseholder changes such a row without asking the gateway.
 const ROW_BYTES_ALLOWED: usize = 16 << 20;
+/// A commit with a larger row takes permits for it.
+pub(crate) const WIDE_ROW_BYTES: usize = 1 << 20;
+/// The permits of a gateway. Together they stand for the bytes that the memory of the nodes allows one row.
+pub(crate) const WIDE_ROW_PERMITS: u32 = 1024;
+/// How long a commit waits for them.
+const PERMIT_WAIT_MAX: Duration = Duration::from_secs(30);
 /// A refused part is divided by this. Each refusal has read a whole answer in vain, so halving would be slow.
 const PART_DIVISOR: usize = 8;
 
@@ -102,20 +110,45 @@ impl Coordinator {
     /// Fails with 54000 if a new row is too large to be stored, or for the memory of a node. Any node may get a replica.
     pub(crate) fn check_row_size(&self, bytes: usize) -> Result<(), Error> {
         if bytes > ROW_BYTES_ALLOWED
-            && let Some(memory) = (self.settings.least_memory.0)()
+            && let Some(bytes_max) = self.wide_row_budget()
+            && bytes > bytes_max
+            && bytes_max < ROW_BYTES_MAX
         {
-            let bytes_max =
-                usize::try_from(memory / MEMORY_PER_ROW).unwrap_or(usize::MAX).max(ROW_BYTES_ALLOWED);
-            if bytes > bytes_max && bytes_max < ROW_BYTES_MAX {
-                let hint =
-                    format!("Give each node at least {MEMORY_PER_ROW} times as much memory as the row has.");
-                return Err(Error::User(too_big(bytes, bytes_max).hint(hint)));
-            }
+            let hint =
+                format!("Give each node at least {MEMORY_PER_ROW} times as much memory as the row has.");
+            return Err(Error::User(too_big(bytes, bytes_max).hint(hint)));
         }
         self.check_stored_row_size(bytes)
     }
 
-    /// The same for a row that was stored before, whatever memory the nodes have now.
+    /// The bytes of wide rows that this gateway may write at one time. `None` if no node has a memory limit.
+    fn wide_row_budget(&self) -> Option<usize> {
+        let memory = (self.settings.least_memory.0)()?;
+        Some(usize::try_from(memory / MEMORY_PER_ROW).unwrap_or(usize::MAX).max(ROW_BYTES_ALLOWED))
+    }
+
+    /// Before a commit whose widest row has so many bytes: waits until that fits into the budget beside the rows of
+    /// other commits. The result must be kept until the commit ends.
+    pub(crate) fn admit_wide_row(
+        &self,
+        bytes: usize,
+    ) -> BoxFuture<'_, Result<Option<OwnedSemaphorePermit>, Error>> {
+        Box::pin(async move {
+            let Some(budget) = self.wide_row_budget() else { return Ok(None) };
+            let all = u64::from(WIDE_ROW_PERMITS);
+            let needed = (bytes as u64 * all).div_ceil(budget as u64).min(all) as u32;
+            let acquiring = self.wide_row_permits.clone().acquire_many_owned(needed);
+            match tokio::time::timeout(PERMIT_WAIT_MAX, acquiring).await {
+                Ok(permits) => Ok(permits.ok()),
+                Err(_) => Err(Error::User(datum::Error::new(
+                    sqlstate::OUT_OF_MEMORY,
+                    "out of memory: too many wide rows are being written at the same time",
+                ))),
+            }
+        })
+    }
+
+    /// As [`Coordinator::check_row_size`] for a row that was stored before, whatever memory the nodes have now.
     pub(crate) fn check_stored_row_size(&self, bytes: usize) -> Result<(), Error> {
         if bytes > ROW_BYTES_MAX {
             return Err(Error::User(too_big(bytes, ROW_BYTES_MAX)));
