@@ -124,3 +124,15 @@ def test_a_role_reads_nothing_from_before_it_could_connect(secure_node):
         root.execute("GRANT CONNECT ON DATABASE closed_before TO ann; SET SESSION AUTHORIZATION ann")
         assert (outcome(root, ROWS), outcome(root, f"{ROWS} AS OF SYSTEM TIME {moment}")) == ([1], "42501")
     secure_node.sql("DROP DATABASE closed_before WITH (FORCE)")
+
+
+def test_an_imported_snapshot_that_may_write_does_not_undo_a_revoke(secure_node):
+    """The privileges on a large object are rows, so the catalog of the snapshot is still the present one."""
+    with secure_node.connect(options="-c compatibility=postgresql-18") as root:
+        [oid] = root.execute("SELECT lo_from_bytea(0, 'one')").fetchone()
+        root.execute(f"GRANT SELECT ON LARGE OBJECT {oid} TO ann")
+        [snapshot] = root.execute("SELECT pg_export_snapshot()").fetchone()
+        root.execute(f"REVOKE SELECT ON LARGE OBJECT {oid} FROM ann; SET SESSION AUTHORIZATION ann")
+        imports = "BEGIN ISOLATION LEVEL REPEATABLE READ", f"SET TRANSACTION SNAPSHOT '{snapshot}'"
+        assert outcome(root, *imports, f"SELECT lo_get({oid})") == "42501"
+    secure_node.sql(f"SELECT lo_unlink({oid})")

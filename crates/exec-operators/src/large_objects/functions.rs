@@ -145,7 +145,7 @@ impl<'a> Call<'a, '_> {
         let user = &session.rights.user;
         let allows = |object: &Metadata| object.effective_acl().of(&user.roles).0.has(needed);
         let mut is_allowed = allows(&object) && session.rights.was_allowed(&object.effective_acl(), needed);
-        if is_allowed && session.is_as_of {
+        if is_allowed && (session.is_as_of || session.shared.imported_snapshot().is_some()) {
             // A read of the past needs the privileges of the present too.
             let mut tx = Tx::begin(&self.cx.node.catalog, &self.cx.state.memory, None, ReadsAt::Now).await?;
             let storage = tx.catalog.large_object_storage(session.shared.database);
