@@ -124,6 +124,9 @@ CREATE TABLE shapes.shape (
     id int GENERATED ALWAYS AS IDENTITY, tag text DEFAULT 's' || currval('shapes.shape_id_seq'),
     CONSTRAINT abstract CHECK (tableoid <> 'shapes.shape'::regclass OR tag <> 'never')
 );
+CREATE TABLE mirror (origin regclass DEFAULT 'mirror');
+ALTER TABLE mirror RENAME TO glass;
+INSERT INTO glass DEFAULT VALUES RETURNING origin;
 CREATE TABLE circle () INHERITS (shapes.shape);
 ALTER SEQUENCE shapes.shape_id_seq RENAME TO counter;
 ALTER TABLE shapes.shape RENAME TO figure;

@@ -396,7 +396,8 @@ impl Binder<'_> {
                 self.literal(&text, ty.ty.into(), false)?
             }
             Expr::Const(..) if from == Type::Unknown => match &expr {
-                Expr::Cast { expr, .. } => (**expr).clone(),
+                // The name of a relation that is yet to be created keeps its type.
+                Expr::Cast { expr, .. } if ty.ty != Type::RegClass => (**expr).clone(),
                 other => other.clone(),
             },
             other => other,
