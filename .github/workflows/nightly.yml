@@ -31,5 +31,4 @@ jobs:
             ~/.cache/holdfast/rocksdb-*
           key: ${{ runner.os }}-optimised-${{ hashFiles('Cargo.lock', 'crates/xtask/src/rocksdb.rs') }}
           restore-keys: ${{ runner.os }}-
-      - run: sudo .github/add-swap
       - run: cargo xtask test --long

@@ -18,9 +18,6 @@ jobs:
     # Debian 12: a binary that is built on the runner itself would need its newer glibc.
     container:
       image: rust:1.100-bookworm
-      # Both are for add-swap.
-      options: --privileged
-      volumes: ["/mnt:/mnt"]
     timeout-minutes: 180
     env:
       # In a container, git may refuse the checkout, which belongs to another user.
@@ -41,8 +38,9 @@ jobs:
             echo "::error::docs/changelog.md has no section $version"
             exit 1
           fi
-      - run: .github/add-swap
-      - run: cargo xtask package
+      # In two steps the symbols have the names of functions, and the build needs no memory for their lines.
+      - run: cargo xtask build
+      - run: cargo xtask package --symbols --binary target/release/holdfast
       - uses: actions/upload-artifact@v4
         with:
           name: packages

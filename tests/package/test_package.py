@@ -1,6 +1,6 @@
 """The .tar.gz and the .deb, as a user gets them.
 
-HOLDFAST_PACKAGES has the two lines that `cargo xtask package` prints; `cargo xtask test --long` sets it.
+HOLDFAST_PACKAGES has the two lines that `cargo xtask package --symbols` prints; `cargo xtask test --long` sets it.
 HOLDFAST_INSTALLED may have the absolute path of a binary from `cargo install`, which then starts the demo and plays the golden sessions too.
 """
 
@@ -86,7 +86,7 @@ def node(command, directory):
 @pytest.fixture(scope="module")
 def packages():
     lines = os.environ.get("HOLDFAST_PACKAGES", "").splitlines()
-    assert len(lines) == 2, "HOLDFAST_PACKAGES must have the output of `cargo xtask package`"
+    assert len(lines) == 2, "HOLDFAST_PACKAGES must have the output of `cargo xtask package --symbols`"
     assert lines[0].endswith(".tar.gz") and lines[1].endswith(".deb")
     return [pathlib.Path(line) for line in lines]
 

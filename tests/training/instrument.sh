@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
 # The RUSTC_WRAPPER of `cargo xtask train`: makes the code of a release build count its branches.
 #
-# It also leaves out link-time optimisation and line tables, which take half of the time and do not change the counts.
+# It also leaves out link-time optimisation, which takes time and does not change the counts.
 # Another profile of cargo cannot do that, because its symbols would differ from those of a release.
 # Cargo does not notice a change of this file.
 
 # Build scripts, macros and their libraries have neither flag.
 case " $* " in
-*" linker-plugin-lto "* | *" lto=fat "*) ;;
+*" linker-plugin-lto "* | *" lto=thin "*) ;;
 *) exec "$@" ;;
 esac
 
 kept=()
 while [ $# -gt 0 ]; do
     case "$1 ${2-}" in
-    "-C linker-plugin-lto" | "-C lto=fat" | "-C debuginfo="*) shift ;;
+    "-C linker-plugin-lto" | "-C lto=thin") shift ;;
     *) kept+=("$1") ;;
     esac
     shift

@@ -1,6 +1,6 @@
 //! The cost of a program for one stored row, without an engine: row by row, and in batches with typed columns.
 //!
-//! `cargo run --profile demo -p sql-eval --example rows_and_columns`
+//! `cargo run --profile measure -p sql-eval --example rows_and_columns`
 
 use std::sync::Arc;
 

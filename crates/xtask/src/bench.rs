@@ -13,22 +13,28 @@ use crate::{setup, test};
 
 /// `bench [--release | --binary PATH]`, and whatever else `tests/bench` takes.
 pub fn run(args: &[String]) -> Result<()> {
-    run_program("bench", setup::bench_tools, args)
+    run_program("bench", setup::bench_tools, Binary::parse(args)?)
 }
 
 /// `budgets [--release | --binary PATH]`, and whatever else `tests/budgets` takes.
 pub fn budgets(args: &[String]) -> Result<()> {
-    run_program("budgets", setup::budget_tools, args)
+    let (binary, rest) = Binary::parse(args)?;
+    // Only line tables show the allocations that link-time optimisation has inlined.
+    let binary = if binary == Binary::Release { Binary::ReleaseWithSymbols } else { binary };
+    run_program("budgets", setup::budget_tools, (binary, rest))
 }
 
 /// `capacity [--release | --binary PATH]`, and whatever else `tests/capacity` takes.
 pub fn capacity(args: &[String]) -> Result<()> {
-    run_program("capacity", setup::test_tools, args)
+    run_program("capacity", setup::test_tools, Binary::parse(args)?)
 }
 
-/// Runs a program of `tests` on the binary that the arguments choose.
-fn run_program(module: &str, install_tools: fn() -> Result<()>, args: &[String]) -> Result<()> {
-    let (binary, rest) = Binary::parse(args)?;
+/// Runs a program of `tests` on a binary, with these other arguments.
+fn run_program(
+    module: &str,
+    install_tools: fn() -> Result<()>,
+    (binary, rest): (Binary, Vec<&str>),
+) -> Result<()> {
     install_tools()?;
     run_on(module, || binary.build(), &rest).map(drop)
 }

@@ -3,18 +3,23 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 
-use crate::shell::{cargo, output, root, run};
+use crate::shell::{cargo, output, root, run, wrap};
 use crate::{profile, rocksdb, setup};
+
+/// As flags of rustc, not as a setting of cargo: that would change the symbols by which the [`profile`] names functions.
+const LINE_TABLES: [&str; 2] = ["-Cdebuginfo=line-tables-only", "-Cstrip=none"];
 
 /// The binary that a command runs.
 #[derive(Debug, PartialEq)]
 pub enum Binary {
-    /// Optimised, and quick to compile.
-    Demo,
+    /// The build for measuring: each crate is optimised on its own, so that a change compiles quickly.
+    Measure,
     /// Optimised as a whole program and by the stored [`profile`], which takes much longer.
     Release,
+    /// The same with line tables, which cost the build time and memory.
+    ReleaseWithSymbols,
     /// One that exists already.
     Given(PathBuf),
 }
@@ -22,7 +27,7 @@ pub enum Binary {
 impl Binary {
     /// Takes `--release` and `--binary PATH` from the arguments of a command; also returns the others.
     pub fn parse(args: &[String]) -> Result<(Binary, Vec<&str>)> {
-        let (mut binary, mut rest) = (Binary::Demo, Vec::new());
+        let (mut binary, mut rest) = (Binary::Measure, Vec::new());
         let mut args = args.iter().map(String::as_str);
         while let Some(arg) = args.next() {
             if arg == "--release" {
@@ -40,18 +45,45 @@ impl Binary {
 
     /// Builds it; its absolute path.
     pub fn build(self) -> Result<PathBuf> {
-        let name = match self {
-            Binary::Demo => "demo",
-            Binary::Release => "release",
-            Binary::Given(path) => return Ok(std::path::absolute(path)?),
-        };
-        let mut cargo = optimised_build(name)?;
-        if self == Binary::Release {
-            profile::guide(&mut cargo)?;
+        match self {
+            Binary::Measure => for_measuring(),
+            Binary::Release => release(&[]),
+            Binary::ReleaseWithSymbols => release(&LINE_TABLES),
+            Binary::Given(path) => Ok(std::path::absolute(path)?),
         }
-        run(&mut cargo)?;
-        Ok(target_dir()?.join(name).join("holdfast"))
     }
+}
+
+/// `cargo xtask build [--measure]`
+pub fn build(args: &[String]) -> Result<()> {
+    let binary = match args {
+        [] => Binary::Release,
+        [flag] if flag == "--measure" => Binary::Measure,
+        _ => bail!("usage: cargo xtask build [--measure]"),
+    };
+    println!("{}", binary.build()?.display());
+    Ok(())
+}
+
+/// Builds the release binary with these further flags of rustc; its path.
+fn release(flags: &[&str]) -> Result<PathBuf> {
+    let mut cargo = optimised_build("release")?;
+    profile::guide(&mut cargo, flags)?;
+    run(&mut cargo)?;
+    Ok(target_dir()?.join("release/holdfast"))
+}
+
+/// Builds in a copy of the checkout that all clones share, so that a new clone compiles only what differs.
+/// Returns the path of this checkout's own copy of the binary.
+fn for_measuring() -> Result<PathBuf> {
+    // One command: after it, another checkout may build there.
+    const BUILD_AND_KEEP: &str = r#""$@" && install -D "$CARGO_TARGET_DIR/measure/holdfast" "$0""#;
+    let binary = target_dir()?.join("measure/holdfast");
+    let cargo = optimised_build("measure")?;
+    let mut command = Command::new(root().join(".ci/in-copy"));
+    command.args(["measure", "sh", "-c", BUILD_AND_KEEP]).arg(&binary);
+    run(wrap(&mut command, &cargo))?;
+    Ok(binary)
 }
 
 /// The command that builds `holdfast` with this profile of cargo and the optimised RocksDB.
@@ -91,7 +123,7 @@ mod tests {
     #[test]
     fn own_arguments_are_not_passed_on() {
         for (line, binary) in [
-            ("--pairs 3", Binary::Demo),
+            ("--pairs 3", Binary::Measure),
             ("--pairs 3 --release", Binary::Release),
             ("--binary old --pairs 3", Binary::Given("old".into())),
             ("--pairs 3 --binary=old", Binary::Given("old".into())),

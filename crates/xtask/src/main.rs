@@ -69,11 +69,12 @@ cargo xtask COMMAND
                 throughput of a cluster that grows under load; needs root, to limit the CPU time of each node
   upgrade-test OLD [--release | --binary PATH]
                 upgrade three real nodes under load, one by one, from the binary OLD to this version
-  build         build the release binary, which takes longer and runs faster
+  build [--measure]
+                build the release binary, or the build for measuring, and print its path
   train [--binary PATH] [--seconds N]
                 record where the binary spends its time, as the profile that guides `build`
-  package [--binary PATH]
-                pack the release binary as a .tar.gz and a .deb, and print their paths
+  package [--symbols] [--binary PATH]
+                pack the release binary as a .tar.gz and a .deb, and print their paths; --symbols packs those too
   setup         install what the other commands need, and compile RocksDB for plain cargo and editors;
                 without it their first build takes half an hour
 ";
@@ -100,7 +101,7 @@ fn main() -> ExitCode {
         "soak" => chaos::soak(&rest),
         "upgrade-test" => upgrade::run(&rest),
         "package" => package::run(&rest),
-        "build" => binary::Binary::Release.build().map(|path| println!("{}", path.display())),
+        "build" => binary::build(&rest),
         "train" => profile::train(&rest),
         "setup" => setup::all(),
         "" | "help" | "--help" | "-h" => {

@@ -1,4 +1,4 @@
-//! `cargo xtask package [--binary PATH]`: a `.tar.gz`, a `.deb`, and an archive of the debug symbols.
+//! `cargo xtask package [--symbols] [--binary PATH]`: a `.tar.gz`, a `.deb`, and on request an archive of the debug symbols.
 //!
 //! Standard output has the paths of the first two and nothing else, so that scripts can use it. The files that the packages
 //! have besides the binary and the manual are in `deploy/package`.
@@ -13,7 +13,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 
 use crate::binary::{Binary, target_dir};
 use crate::setup;
@@ -37,24 +37,29 @@ const PROGRAM_MODE: u32 = 0o755;
 
 /// Packs the release binary, or the one that the arguments name.
 pub fn run(args: &[String]) -> Result<()> {
-    let given = match args {
-        [] => None,
-        [flag, path] if flag == "--binary" => {
-            Some(fs::canonicalize(path).with_context(|| format!("cannot find {path}"))?)
+    let (binary, rest) = Binary::parse(args)?;
+    let with_symbols = rest == ["--symbols"];
+    ensure!(with_symbols || rest.is_empty(), "usage: cargo xtask package [--symbols] [--binary PATH]");
+    let binary = match binary {
+        Binary::Given(path) => {
+            Binary::Given(fs::canonicalize(&path).with_context(|| format!("cannot find {}", path.display()))?)
         }
-        _ => bail!("usage: cargo xtask package [--binary PATH]"),
+        _ if with_symbols => Binary::ReleaseWithSymbols,
+        _ => Binary::Release,
     };
     let mut stdout = reserve_stdout()?;
     // Now, so that a missing tool does not show after the long build.
     install_tools()?;
-    let binary = given.map_or(Binary::Release, Binary::Given).build()?;
-    let release = Release::prepare(&binary, target_dir()?.join("package"))?;
+    let binary = binary.build()?;
+    let release = Release::prepare(&binary, target_dir()?.join("package"), with_symbols)?;
     let bytes = fs::metadata(&release.binary)?.len();
     eprintln!("the stripped binary has {bytes} bytes");
 
-    let (archive, deb, symbols) = (release.archive()?, release.deb()?, release.symbols_archive()?);
+    let (archive, deb) = (release.archive()?, release.deb()?);
+    if let Some(symbols) = &release.symbols {
+        eprintln!("the debug symbols are in {}", release.symbols_archive(symbols)?.display());
+    }
     fs::remove_dir_all(&release.work)?;
-    eprintln!("the debug symbols are in {}", symbols.display());
     Ok(writeln!(stdout, "{}\n{}", archive.display(), deb.display())?)
 }
 
@@ -82,7 +87,8 @@ struct Release {
     version: String,
     /// The stripped binary.
     binary: PathBuf,
-    symbols: PathBuf,
+    /// Its symbols, if they were asked for.
+    symbols: Option<PathBuf>,
     /// For the trees that are packed. It is deleted at the end.
     work: PathBuf,
     /// For the packages.
@@ -91,7 +97,7 @@ struct Release {
 
 impl Release {
     /// Empties `out`, so that it never has packages of two builds.
-    fn prepare(original: &Path, out: PathBuf) -> Result<Release> {
+    fn prepare(original: &Path, out: PathBuf, with_symbols: bool) -> Result<Release> {
         let printed = output(Command::new(original).arg("--version"))?;
         let version = version_of(&printed)
             .with_context(|| format!("{} is not a binary of Holdfast", original.display()))?;
@@ -105,10 +111,15 @@ impl Release {
         }
         let work = out.join("work");
         fs::create_dir_all(&work)?;
-        let (binary, symbols) = (work.join("holdfast"), work.join("holdfast.debug"));
-        run_command(Command::new("objcopy").arg("--only-keep-debug").arg(original).arg(&symbols))?;
-        let strip = ["--strip-all", "--add-gnu-debuglink=holdfast.debug"];
-        run_command(Command::new("objcopy").current_dir(&work).args(strip).arg(original).arg(&binary))?;
+        let binary = work.join("holdfast");
+        let symbols = with_symbols.then(|| work.join("holdfast.debug"));
+        let mut strip = Command::new("objcopy");
+        strip.current_dir(&work).arg("--strip-all");
+        if let Some(symbols) = &symbols {
+            run_command(Command::new("objcopy").arg("--only-keep-debug").arg(original).arg(symbols))?;
+            strip.arg("--add-gnu-debuglink=holdfast.debug");
+        }
+        run_command(strip.arg(original).arg(&binary))?;
         Ok(Release { version: version.to_owned(), binary, symbols, work, out })
     }
 
@@ -128,9 +139,9 @@ impl Release {
     }
 
     /// It has the same top folder as the archive, because debuggers look for the symbols beside the binary.
-    fn symbols_archive(&self) -> Result<PathBuf> {
+    fn symbols_archive(&self, symbols: &Path) -> Result<PathBuf> {
         let tree = Tree(self.work.join("symbols").join(self.name()));
-        tree.copy("holdfast.debug", &self.symbols, FILE_MODE)?;
+        tree.copy("holdfast.debug", symbols, FILE_MODE)?;
         self.tar(&tree, "-symbols")
     }
 

@@ -21,8 +21,8 @@ const PROFDATA: &str = "llvm-profdata";
 /// For a program of this size, LLVM's default optimises all but the hot code for size: also what the training has not run.
 const ONLY_COLD_CODE_FOR_SIZE: &str = "-Cllvm-args=-pgso-cold-code-only";
 
-/// Makes this command of cargo compile by the stored profile.
-pub fn guide(cargo: &mut Command) -> Result<()> {
+/// Makes this command of cargo compile by the stored profile, and with `more` flags of rustc.
+pub fn guide(cargo: &mut Command, more: &[&str]) -> Result<()> {
     if read(&root().join(TRAINED_WITH))? != inputs()?.as_bytes() {
         eprintln!(
             "note: {TRAINED_WITH} names another compiler or other crates, so the binary may be slower; \
@@ -33,7 +33,7 @@ pub fn guide(cargo: &mut Command) -> Result<()> {
     let unpacked = target_dir()?.join("profile/holdfast.profdata");
     unpack(&root().join(STORED), &unpacked)?;
     let own = (std::env::var("CARGO_ENCODED_RUSTFLAGS").ok(), std::env::var("RUSTFLAGS").ok());
-    cargo.env("CARGO_ENCODED_RUSTFLAGS", flags(own.0.as_deref(), own.1.as_deref(), &unpacked));
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", flags(own.0.as_deref(), own.1.as_deref(), more, &unpacked));
     Ok(())
 }
 
@@ -51,7 +51,7 @@ pub fn train(args: &[String]) -> Result<()> {
             fs::remove_dir_all(&counts)?;
         }
         match binary {
-            Binary::Demo => instrumented(&work.join("instrumented")),
+            Binary::Measure => instrumented(&work.join("instrumented")),
             given => given.build(),
         }
     };
@@ -85,13 +85,14 @@ fn inputs() -> Result<String> {
     Ok(compiler + &files)
 }
 
-/// The flags of the user, from the variable that cargo would prefer, and those for the profile.
-fn flags(encoded: Option<&str>, plain: Option<&str>, profile: &Path) -> String {
+/// The flags of the user, from the variable that cargo would prefer, `more`, and those for the profile.
+fn flags(encoded: Option<&str>, plain: Option<&str>, more: &[&str], profile: &Path) -> String {
     let mut flags: Vec<&str> = match encoded {
         Some(encoded) => encoded.split_terminator('\x1f').collect(),
         None => plain.unwrap_or_default().split_whitespace().collect(),
     };
     let guided = format!("-Cprofile-use={}", profile.display());
+    flags.extend(more);
     flags.extend([&guided, ONLY_COLD_CODE_FOR_SIZE]);
     flags.join("\x1f")
 }
@@ -136,10 +137,11 @@ mod tests {
     fn the_flags_of_the_user_stay() {
         let profile = Path::new("/a b/p");
         let ours = "-Cprofile-use=/a b/p\x1f-Cllvm-args=-pgso-cold-code-only";
-        assert_eq!(flags(None, None, profile), ours);
-        assert_eq!(flags(None, Some(" -C  x"), profile), format!("-C\x1fx\x1f{ours}"));
-        assert_eq!(flags(Some("-L/c d"), Some("-Cx"), profile), format!("-L/c d\x1f{ours}"));
-        assert_eq!(flags(Some(""), Some("-Cx"), profile), ours);
+        assert_eq!(flags(None, None, &[], profile), ours);
+        assert_eq!(flags(None, Some("-Cx"), &["-g"], profile), format!("-Cx\x1f-g\x1f{ours}"));
+        assert_eq!(flags(None, Some(" -C  x"), &[], profile), format!("-C\x1fx\x1f{ours}"));
+        assert_eq!(flags(Some("-L/c d"), Some("-Cx"), &[], profile), format!("-L/c d\x1f{ours}"));
+        assert_eq!(flags(Some(""), Some("-Cx"), &[], profile), ours);
     }
 
     #[test]

@@ -42,6 +42,20 @@ pub fn output(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8_lossy(&out.stdout).into_owned())
 }
 
+/// Gives `wrapper` the program and the arguments of `inner` as its last arguments, and its environment and directory.
+pub fn wrap<'a>(wrapper: &'a mut Command, inner: &Command) -> &'a mut Command {
+    for (name, value) in inner.get_envs() {
+        match value {
+            Some(value) => wrapper.env(name, value),
+            None => wrapper.env_remove(name),
+        };
+    }
+    if let Some(directory) = inner.get_current_dir() {
+        wrapper.current_dir(directory);
+    }
+    wrapper.arg(inner.get_program()).args(inner.get_args())
+}
+
 /// Whether a program is on the PATH.
 pub fn has(program: &str) -> bool {
     std::env::var_os("PATH")

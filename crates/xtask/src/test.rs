@@ -118,7 +118,7 @@ fn full(stages: &mut Stages, progress: &Progress) -> Result<(), Stop> {
         }
     }
 
-    let optimised = stages.require("build for measuring", || Binary::Demo.build())?;
+    let optimised = stages.require("build for measuring", || Binary::Measure.build())?;
     progress.check(stages.within_minutes(3), "golden sessions on the build for measuring", |folder| {
         run(recorded(&optimised, cores(), folder)?.arg(GOLDEN_SESSIONS))
     });
@@ -150,7 +150,7 @@ fn long(stages: &mut Stages, progress: &Progress) -> Result<(), Stop> {
     });
     progress.check(stages, "packages", |_| {
         setup::emulator()?;
-        let paths = output(cargo().args(["xtask", "package"]))?;
+        let paths = output(cargo().args(["xtask", "package", "--symbols", "--binary"]).arg(&release))?;
         run(pytest_with(&release)?
             .args(["package", "--require-programs"])
             .env("HOLDFAST_PACKAGES", paths.trim_end()))

@@ -6,6 +6,8 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 
+use crate::shell::wrap;
+
 /// A command that runs at the lowest priority. Its output goes to a file, so that it does not mix with that of others.
 pub struct Background {
     child: Child,
@@ -17,16 +19,7 @@ impl Background {
     pub fn start(command: &Command, log: PathBuf) -> Result<Background> {
         let file = File::create(&log).with_context(|| format!("cannot create {}", log.display()))?;
         let mut nice = Command::new("nice");
-        nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
-        for (name, value) in command.get_envs() {
-            match value {
-                Some(value) => nice.env(name, value),
-                None => nice.env_remove(name),
-            };
-        }
-        if let Some(directory) = command.get_current_dir() {
-            nice.current_dir(directory);
-        }
+        wrap(nice.args(["-n", "19"]), command);
         nice.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
         Ok(Background { child: nice.spawn().context("cannot run nice")?, log })
     }
