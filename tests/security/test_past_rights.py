@@ -17,6 +17,12 @@ VIEW = "CREATE VIEW w AS SELECT v FROM t"
 DEFINER = "CREATE FUNCTION f() RETURNS text LANGUAGE sql SECURITY DEFINER AS 'SELECT min(v) FROM $app.t'"
 MENDED = "CREATE OR REPLACE FUNCTION f() RETURNS text LANGUAGE sql SECURITY DEFINER AS 'SELECT NULL'"
 ROWS = "SELECT v FROM t"
+PARTITIONED = """CREATE TABLE p (id int PRIMARY KEY, v text) PARTITION BY LIST (id); CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1);
+    CREATE TABLE rest PARTITION OF p DEFAULT PARTITION BY LIST (id); CREATE TABLE p2 PARTITION OF rest DEFAULT;
+    INSERT INTO p TABLE t; GRANT SELECT ON p TO $me"""
+DETACHED = "ALTER TABLE p DETACH PARTITION p1"
+PARENT = "SELECT v FROM p"
+INHERITED = f"{READS}; CREATE TABLE c () INHERITS (t); INSERT INTO c VALUES (3, 'three')"
 BOTH = ["one", "two"]
 
 # What held at the time of the read, what has changed since, the query, and its values or its SQLSTATE.
@@ -43,6 +49,16 @@ CASES = {
     "mended policy function": (f"{SECURED}; CREATE FUNCTION g() RETURNS bool RETURN true; CREATE POLICY p ON t USING (g())",
                                "CREATE OR REPLACE FUNCTION g() RETURNS bool RETURN false", ROWS, "42501"),
     "policy that reads": (f"{SECURED}; {DEFINER}; CREATE POLICY p ON t USING (v = f())", "", ROWS, "0A000"),
+    "kept partitions": (PARTITIONED, "", PARENT, BOTH),
+    "detached": (PARTITIONED, DETACHED, PARENT, "42501"),
+    "detached below": (PARTITIONED, "ALTER TABLE rest DETACH PARTITION p2", PARENT, "42501"),
+    "detached, granted": (PARTITIONED, "ALTER TABLE p DETACH PARTITION rest; GRANT SELECT (v) ON rest TO $me", PARENT, BOTH),
+    "detached, secured": (PARTITIONED, f"{DETACHED}; GRANT SELECT ON p1 TO $me; ALTER TABLE p1 ENABLE ROW LEVEL SECURITY", PARENT, "42501"),
+    "detached in view": (f"{PARTITIONED}; CREATE VIEW w AS {PARENT}; GRANT SELECT ON w TO $me", DETACHED, "SELECT v FROM w", "42501"),
+    "dropped partition": (PARTITIONED, "DROP TABLE p1", PARENT, "42501"),
+    "own parent": (f"{PARTITIONED}; ALTER TABLE p OWNER TO $me", "DROP TABLE p1", PARENT, BOTH),
+    "former child": (INHERITED, "ALTER TABLE c NO INHERIT t", ROWS, "42501"),
+    "only the parent": (INHERITED, "ALTER TABLE c NO INHERIT t", "SELECT v FROM ONLY t", BOTH),
     "view": (f"{VIEW}; GRANT SELECT ON w TO $me", "", "SELECT v FROM w", BOTH),
     "granted view": (VIEW, "GRANT SELECT ON w TO $me", "SELECT v FROM w", "42501"),
     "own view": ("SET ROLE $me; CREATE VIEW w AS SELECT v FROM t; RESET ROLE", READS, "SELECT v FROM w", "42501"),
@@ -114,6 +130,12 @@ def test_the_cursor_of_a_changefeed_needs_them_too(secure_node, case):
         me.execute(named(script).rpartition("; ")[0])
         topics = outcome(me, f"EXPERIMENTAL CHANGEFEED FOR t WITH cursor = '{moment}', initial_scan = 'only'")
         assert topics == (["t", "t"] if expected == BOTH else "42501")
+
+
+@pytest.mark.parametrize("since, expected", [("", ["p", "p"]), (DETACHED, "42501")], ids=["kept", "detached"])
+def test_the_cursor_of_a_changefeed_shows_no_former_partition(secure_node, since, expected):
+    with history(secure_node, PARTITIONED, since) as (me, _, moment, _):
+        assert outcome(me, f"EXPERIMENTAL CHANGEFEED FOR p WITH cursor = '{moment}', initial_scan = 'only'") == expected
 
 
 def test_a_role_reads_nothing_from_before_it_could_connect(secure_node):

@@ -128,7 +128,9 @@ pub(crate) fn check_privileges(spec: &Spec, present: &Arc<Snapshot>, read: &Arc<
         let (Some(table), Some(object)) = (read.table_by_id(id), rights.object(id)) else { continue };
         let columns: Vec<ColumnId> = table.columns.iter().filter(|it| !it.hidden).map(|it| it.id).collect();
         // As for AS OF SYSTEM TIME: a privilege of today says nothing about columns that were dropped before.
-        let shows_more = read.version < spec.catalog_version && rights.hides_past(id, columns.iter());
+        let shows_more = read.version < spec.catalog_version
+            && (rights.hides_past(id, columns.iter())
+                || table.is_partitioned() && rights.hides_former_child(id, &columns));
         if shows_more || !rights.has_on_columns(user, &object, Privileges::SELECT, &columns) {
             return Err(rights.denied(&object));
         }

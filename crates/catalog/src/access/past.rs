@@ -11,6 +11,7 @@
 //! Only their owners may use them. A client that is a superuser now can take any role, and so has no further checks.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datum::{Error, Result};
@@ -18,7 +19,7 @@ use datum::{Error, Result};
 use super::{Acl, Authority, Object, ObjectKind, Privileges, Rights};
 use crate::{
     ColumnId, Descriptor, DescriptorId, RelationKind, RoutineDescriptor, SECURITY_BARRIER, SECURITY_INVOKER,
-    Snapshot,
+    Snapshot, TableDescriptor,
 };
 
 /// The roles that a client has chosen. A SECURITY DEFINER function changes neither of them.
@@ -129,6 +130,39 @@ impl Rights {
                 || now.schema != then.schema && self.require(now.schema, Privileges::USAGE).is_err()
                 || is_view && (now.owner != then.owner || self.runs_changed_routine(id))
         })
+    }
+
+    /// Whether a parent had rows in a partition or child that has been detached or dropped since, and the client neither
+    /// owns the parent nor may read these columns of that table now.
+    pub fn hides_former_child(&self, id: DescriptorId, columns: &[ColumnId]) -> bool {
+        let Some(past) = &self.past else { return false };
+        let Some(parent) = self.read.table_by_id(id) else { return false };
+        if self.object(id).is_some_and(|object| past.client.has_role(object.owner)) {
+            return false;
+        }
+        let client = (past.client.role.id, past.client.role.name.as_str());
+        let now = Rights::new(self.present.clone(), None, self.database, client, self.enforced);
+        let may_read = |child: &TableDescriptor| {
+            let own: Vec<ColumnId> = columns.iter().filter_map(|it| child.same_column(parent, *it)).collect();
+            self.present.table_by_id(child.id).is_some_and(|table| {
+                own.iter().all(|column| table.column_ordinal(*column).is_some())
+                    && now.require(table.schema, Privileges::USAGE).is_ok()
+                    && now.may_see(table.id, &own)
+            })
+        };
+        // A table comes before its children, which the client reads through it.
+        let mut readable: BTreeSet<DescriptorId> = BTreeSet::new();
+        for table in self.read.with_descendants(id) {
+            if readable.contains(&table.id) {
+                continue;
+            }
+            if table.id == id || may_read(&table) {
+                readable.extend(self.present.with_descendants(table.id).iter().map(|it| it.id));
+            } else if !table.is_partitioned() {
+                return true;
+            }
+        }
+        false
     }
 
     /// Checks that the current user may call a user's function or procedure.

@@ -62,6 +62,8 @@ pub struct TableUse {
     pub whole: Privileges,
     /// Privileges that are needed on these columns. Without columns, any column is enough.
     pub on_columns: Vec<(Privileges, Vec<ColumnId>)>,
+    /// The rows of its partitions and children are read too.
+    reads_children: bool,
     /// The statement's ids for its columns. Those that the text names need SELECT.
     pub(super) readable: Vec<(ColId, ColumnId)>,
 }
@@ -87,7 +89,10 @@ impl TableUse {
         let has = |(needed, columns): &(_, Vec<_>)| rights.has_on_columns(who, &table, *needed, columns);
         let is_allowed = rights.privileges(who, &table).0.has(self.whole) && self.on_columns.iter().all(has);
         let columns = self.on_columns.iter().flat_map(|(_, columns)| columns);
-        if is_allowed && !rights.hides_past(self.table, columns) {
+        let hides_child = self.reads_children
+            && rights.earlier().is_some()
+            && rights.hides_former_child(self.table, &columns.clone().copied().collect::<Vec<ColumnId>>());
+        if is_allowed && !hides_child && !rights.hides_past(self.table, columns) {
             Ok(())
         } else {
             Err(rights.denied(&table))
@@ -105,6 +110,7 @@ impl Binder<'_> {
             role,
             whole: Privileges::NONE,
             on_columns,
+            reads_children: false,
             readable: Vec::new(),
         });
         &mut self.uses.tables[at]
@@ -113,7 +119,9 @@ impl Binder<'_> {
     /// Records a table or view of FROM, whose columns have these ids.
     pub(super) fn note_read(&mut self, table: &TableDescriptor, ids: &[ColId]) {
         let readable = ids.iter().zip(&table.columns).map(|(id, column)| (*id, column.id));
-        self.note_use(table.id, Privileges::SELECT).readable = readable.collect();
+        let used = self.note_use(table.id, Privileges::SELECT);
+        used.readable = readable.collect();
+        used.reads_children = table.is_tree();
     }
 
     /// The role whose rights apply inside of a view; `None` for the current user.
