@@ -78,3 +78,25 @@ def test_setval_beside_a_dead_node_leaves_no_tasks(cluster, flags):
     before = nodes[0].metrics()["holdfast_tasks"]
     nodes[0].sql("SELECT setval('s', n) FROM generate_series(1, 300) n")
     eventually(lambda: nodes[0].metrics()["holdfast_tasks"] < before + 100, seconds=20)
+
+
+@pytest.mark.parametrize("change", [
+    "ALTER SEQUENCE t_id_seq INCREMENT 10",
+    "ALTER SEQUENCE t_id_seq AS bigint; ALTER SEQUENCE t_id_seq INCREMENT 10",
+    "ALTER TABLE t ALTER id SET INCREMENT 10",
+], ids=["sequence", "second change", "identity"])
+def test_a_call_and_a_change_of_options_wait_for_each_other(database, change):
+    call = "SELECT nextval('t_id_seq')"
+    with psycopg.connect(database, autocommit=True) as changing, psycopg.connect(database, autocommit=True) as calling:
+        changing.execute("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY); SET lock_timeout = '50ms'")
+        calling.execute("SET lock_timeout = '50ms'")
+        with calling.transaction():
+            assert calling.execute(call).fetchone() == (1,)
+            with pytest.raises(psycopg.errors.LockNotAvailable):
+                changing.execute(change)
+            assert calling.execute(call).fetchone() == (2,)
+        with changing.transaction():
+            changing.execute(change)
+            with pytest.raises(psycopg.errors.LockNotAvailable):
+                calling.execute(call)
+        assert calling.execute(call).fetchone() == (12,)

@@ -147,6 +147,12 @@ impl Ddl<'_> {
             require_within_bounds(&next, last)?;
             return self.restart_sequence(next, last).await;
         }
+        // ALTER TABLE does not name its sequence, and the named locks leave out one that the transaction has changed.
+        // A new type alone may belong to an online change of its column, whose writers need values.
+        if *options != (SequenceOptions { ty: options.ty, ..SequenceOptions::default() }) {
+            let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut self.tx };
+            Box::pin(locker.lock_sequence_to_change(sequence.id)).await?;
+        }
         // The values that the nodes have cached follow the old definition.
         self.node.sequences.give_back(sequence).await?;
         if !self.is_temporary(sequence.schema) {
@@ -165,7 +171,7 @@ impl Ddl<'_> {
         next: i64,
     ) -> Result<()> {
         let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut self.tx };
-        if Box::pin(locker.lock_sequence_to_restart(sequence.id)).await? {
+        if Box::pin(locker.lock_sequence_to_change(sequence.id)).await? {
             self.restarted.push(sequence.id);
         }
         // During an upgrade, the nodes of the first release use the state under the id of the sequence.

@@ -38,7 +38,7 @@ impl Locker<'_> {
     ///
     /// # Errors
     /// 55P03 or 40P01.
-    pub async fn lock_sequence_to_restart(&mut self, sequence: DescriptorId) -> Result<bool> {
+    pub async fn lock_sequence_to_change(&mut self, sequence: DescriptorId) -> Result<bool> {
         let committed = self.tx.committed_catalog().sequence_by_id(sequence);
         let is_shared = committed.is_some_and(|it| Some(it.schema) != self.shared.temporary());
         if !is_shared || self.tx.is_detached || !self.node.version.is_active(Version::RELEASE_0_3) {
