@@ -36,6 +36,8 @@ STATEMENTS = {
         "SELECT * FROM ROWS FROM (f(1) AS (a int)) AS x (b int)",
     ],
     "0A000": [
+        "VACUUM t (a)",
+        "VACUUM (ANALYZE false) t, t (a)",
         "CREATE UNLOGGED MATERIALIZED VIEW m AS SELECT 1",
         "ALTER TABLE t ADD CHECK (a > 0) DEFERRABLE",
         "ALTER TABLE t ADD UNIQUE (b) NOT VALID",

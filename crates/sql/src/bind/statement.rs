@@ -235,7 +235,7 @@ impl Binder<'_> {
             Ast::Job(job) => self.job_statement(job),
             Ast::Analyze(names) => Ok(Statement::Analyze(self.maintained(names)?)),
             Ast::Vacuum { tables, analyze } => {
-                Ok(Statement::Vacuum { tables: self.maintained(tables)?, analyze: *analyze })
+                Ok(Statement::Vacuum { tables: self.vacuumed(tables, *analyze)?, analyze: *analyze })
             }
             Ast::Reindex(reindex) => self.reindex(reindex).map(Statement::Reindex),
             Ast::Cluster(None) => Ok(Statement::Cluster(None)),

@@ -60,6 +60,15 @@ impl Binder<'_> {
         }
     }
 
+    /// The relations of VACUUM. A list of columns is only for its option ANALYZE.
+    pub(crate) fn vacuumed(&mut self, named: &[ast::MaintainedTable], analyze: bool) -> Result<Maintained> {
+        if !analyze && named.iter().any(|table| !table.columns.is_empty()) {
+            let message = "ANALYZE option must be specified when a column list is provided";
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+        }
+        self.maintained(named)
+    }
+
     /// The relations of ANALYZE and VACUUM.
     pub(crate) fn maintained(&mut self, named: &[ast::MaintainedTable]) -> Result<Maintained> {
         let (mut tables, mut skipped) = (Vec::new(), Vec::new());
