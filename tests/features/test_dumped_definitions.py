@@ -50,6 +50,31 @@ def test_a_body_a_view_and_a_policy_name_their_schemas(session, value, expected)
         assert all("OPERATOR(tools.=)" in text for text in (function, view, policy))
 
 
+@pytest.mark.parametrize("test, shown, expected", [
+    ("n IN ('ada', lower('BOB')::citext)", "OPERATOR(tools.=) ANY", True),
+    ("n IN (NULL)", "OPERATOR(tools.=) ANY", None),
+    ("n NOT IN ('ada', 'bob')", "OPERATOR(tools.<>) ALL", False),
+    ("n IN (SELECT 'ada'::citext)", "OPERATOR(tools.=) ANY", True),
+])
+def test_in_names_the_operator_of_citext(session, test, shown, expected):
+    """Without its schema, PostgreSQL takes the operator of text."""
+    query = f"SELECT {test} AS found FROM person"
+    session.execute(f"""{SCHEMA}
+        CREATE EXTENSION citext;
+        CREATE TABLE public.person AS SELECT 'Ada'::citext AS n;
+        CREATE FUNCTION public.f() RETURNS boolean RETURN ({query});
+        CREATE VIEW public.v AS {query};
+        CREATE POLICY p ON word USING (({query}))""")
+    assert "OPERATOR" not in one(session, "SELECT pg_get_viewdef('v')")
+    session.execute("SET search_path = ''")
+    definitions = "SELECT pg_get_functiondef('public.f'::regproc), pg_get_viewdef('public.v'), qual FROM pg_policies"
+    function, view, policy = session.execute(definitions).fetchone()
+    assert all(shown in text for text in (function, view, policy))
+    session.execute(f"{function}; CREATE OR REPLACE VIEW public.v AS {view} ALTER POLICY p ON public.word USING ({policy})")
+    assert session.execute("SELECT public.f(), found FROM public.v").fetchall() == [(expected, expected)]
+    assert one(session, "SELECT pg_get_viewdef('public.v')") == view
+
+
 def test_the_operator_of_an_extension_follows_its_schema(session):
     """The text kept the old name of the schema."""
     session.execute(f"""{SCHEMA}

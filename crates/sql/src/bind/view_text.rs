@@ -18,6 +18,7 @@ use smol_str::SmolStr;
 use self::auxiliaries::operator_edits;
 use self::calls::CallSite;
 use self::extents::{index_at, item_end};
+use self::member_lists::InSource;
 use super::Binder;
 use super::definition::Definition;
 use super::from::without_position;
@@ -35,6 +36,7 @@ mod extents;
 mod joins;
 mod labels;
 pub(super) mod literals;
+pub(super) mod member_lists;
 pub(super) mod rows;
 
 /// What is renamed.
@@ -135,6 +137,8 @@ pub(crate) struct Mentions {
     operators: BTreeMap<Pos, String>,
     /// The OIDs of operators of extensions that need parentheses if they get a schema.
     member_operators: BTreeMap<Pos, DescriptorId>,
+    /// `IN` and `NOT IN` over the type of an extension.
+    member_lists: BTreeMap<Pos, (Type, InSource)>,
     /// The users' operators that have overloads, with the conversions of their operands.
     operands: BTreeMap<Pos, Vec<Option<calls::ArgumentCast>>>,
     /// Literals that name a user's text search configuration or dictionary.
