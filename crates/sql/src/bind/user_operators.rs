@@ -8,6 +8,7 @@ use std::sync::Arc;
 use catalog::access::Privileges;
 use catalog::{AuxiliaryDescriptor, AuxiliaryKind, DescriptorId, RoutineType, system};
 use datum::error::sqlstate;
+use datum::volatility::Volatility;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::Expr;
 use sql_eval::function::{self, ArgType};
@@ -77,6 +78,14 @@ impl Binder<'_> {
         if let Some(clause) = self.level().clause.no_subquery() {
             return Err(Error::unsupported(format!("ANY or ALL with a user's operator in {clause}"))
                 .at(op.pos as usize));
+        }
+        // The subquery would evaluate the left operand for each element, and the array twice.
+        if [left.0, array.0].iter().any(|operand| operand.volatility() == Volatility::Volatile) {
+            self.refuse_mistake(
+                Error::unsupported("ANY or ALL with a user's operator and a volatile operand")
+                    .hint("Compute the operand in a subquery in FROM.")
+                    .at(op.pos as usize),
+            )?;
         }
         let element = element.or_else(|| operator.types().last()?.exact()).unwrap_or(left.0.ty());
         let no_array = || {
