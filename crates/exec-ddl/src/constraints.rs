@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base::version::Version;
 use catalog::{CheckKind, ColumnId, ForeignKeyDescriptor, Generated, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{Datum, Error, Result};
+use datum::{Datum, Error, Result, Type};
 use exec_builds::checks::ForeignKeyCheck;
 use exec_builds::portable::expr_bytes;
 use exec_operators::dml::{existing_rows, foreign_keys};
@@ -174,7 +174,7 @@ impl Ddl<'_> {
                 for key in &child.foreign_keys {
                     let is_here = id == table.id && has_one(&key.columns);
                     if is_here || (key.target == table.id && has_one(&key.target_columns)) {
-                        check_key_types(&child, key, &*self.table(key.target)?)?;
+                        self.check_key_types(&child, key, &*self.table(key.target)?)?;
                         if !key.not_valid {
                             self.check_key(&child, key.clone()).await?;
                         }
@@ -249,21 +249,26 @@ impl Ddl<'_> {
         }
         foreign_keys::finish(&mut cx).await
     }
-}
 
-/// Returns 42804 if a foreign key cannot compare its columns with those that it references.
-pub(super) fn check_key_types(
-    table: &TableDescriptor,
-    key: &ForeignKeyDescriptor,
-    target: &TableDescriptor,
-) -> Result<()> {
-    for (from, to) in key.columns.iter().zip(&key.target_columns) {
-        let own = table.columns.iter().find(|column| column.id == *from);
-        if let Some((own, other)) = own.zip(target.columns.iter().find(|column| column.id == *to)) {
-            sql::keys_comparable(&key.name, &own.name, own.ty.ty, &other.name, other.ty.ty)?;
+    /// Returns 42804 if a foreign key cannot compare its columns with those that it references.
+    pub(super) fn check_key_types(
+        &self,
+        table: &TableDescriptor,
+        key: &ForeignKeyDescriptor,
+        target: &TableDescriptor,
+    ) -> Result<()> {
+        for (from, to) in key.columns.iter().zip(&key.target_columns) {
+            let own = table.columns.iter().find(|column| column.id == *from);
+            if let Some((own, other)) = own.zip(target.columns.iter().find(|column| column.id == *to)) {
+                sql::keys_comparable(&key.name, &own.name, own.ty.ty, &other.name, other.ty.ty)?;
+                // Version 0.5.0 would cut a long key, and find the rows that reference another one.
+                if own.ty.ty == Type::Name && matches!(other.ty.ty, Type::Text | Type::Varchar) {
+                    self.node.require_version(Version::RELEASE_0_6, "a foreign key from name to text")?;
+                }
+            }
         }
+        Ok(())
     }
-    Ok(())
 }
 
 /// The error for a constraint that does not exist, or is not of the wanted kind.

@@ -505,7 +505,7 @@ impl Ddl<'_> {
             not_enforced: spec.not_enforced,
             period: *period,
         };
-        super::constraints::check_key_types(table, &key, parent.as_deref().unwrap_or(table))?;
+        self.check_key_types(table, &key, parent.as_deref().unwrap_or(table))?;
         table.foreign_keys.push(key);
         Ok(())
     }

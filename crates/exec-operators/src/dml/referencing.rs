@@ -240,8 +240,8 @@ fn column_values(
         }
         let referenced = type_at(target, at)?;
         let Some(value) = convert_one(original, referenced, own, cx)? else { return Ok(None) };
-        // A float rounds the key, and the result may refer to another one.
-        let may_differ = own.ty != theirs && matches!(own.ty, Type::Float4 | Type::Float8);
+        // A float rounds the key and a name cuts it, and the result may refer to another one.
+        let may_differ = own.ty != theirs && matches!(own.ty, Type::Float4 | Type::Float8 | Type::Name);
         if may_differ && convert_one(&value, own, referenced, cx)?.as_ref() != Some(original) {
             return Ok(None);
         }

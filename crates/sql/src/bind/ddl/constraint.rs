@@ -221,7 +221,7 @@ impl Binder<'_> {
                     return Err(missing_key_column(&name.text));
                 };
                 let i = target_columns.iter().position(|t| *t == name.text.as_str()).unwrap_or(0);
-                comparable(&shown, &columns[i].text, types[i].ty, &name.text, ty.ty)?;
+                self.check_new_key(&shown, &columns[i].text, types[i].ty, &name.text, ty.ty)?;
             }
         }
         Ok(ConstraintKind::ForeignKey {
@@ -234,6 +234,25 @@ impl Binder<'_> {
             match_full: references.match_full,
             period: references.period,
         })
+    }
+
+    /// [`comparable`], and no number refers to a type that it has no implicit cast to, unless both are integers.
+    fn check_new_key(
+        &self,
+        constraint: &str,
+        column: &str,
+        ty: Type,
+        target: &str,
+        target_ty: Type,
+    ) -> Result<()> {
+        if matches!(
+            (ty, target_ty),
+            (Type::Float4 | Type::Float8, Type::Numeric)
+                | (Type::Float4 | Type::Float8 | Type::Numeric, Type::Int2 | Type::Int4 | Type::Int8)
+        ) {
+            self.refuse_mistake(incompatible(constraint, column, ty, target, target_ty))?;
+        }
+        comparable(constraint, column, ty, target, target_ty)
     }
 
     fn check_reference(
@@ -275,7 +294,7 @@ impl Binder<'_> {
         }
         if unique {
             for (i, name, ty) in found {
-                comparable(constraint, &columns[i].text, types[i].ty, name, ty)?;
+                self.check_new_key(constraint, &columns[i].text, types[i].ty, name, ty)?;
             }
             return Ok(());
         }
@@ -360,18 +379,20 @@ pub fn comparable(constraint: &str, column: &str, ty: Type, target: &str, target
     let strings = [Type::Text, Type::Varchar, Type::Bpchar];
     let fine = ty == target_ty
         || strings.contains(&ty) && strings.contains(&target_ty)
+        || ty == Type::Name && matches!(target_ty, Type::Text | Type::Varchar)
         || crate::bind::coerce::common(&[ty, target_ty])
             .is_some_and(|both| both == target_ty || ty.is_numeric() && target_ty.is_numeric());
-    if fine {
-        return Ok(());
-    }
-    Err(Error::new(
+    if fine { Ok(()) } else { Err(incompatible(constraint, column, ty, target, target_ty)) }
+}
+
+fn incompatible(constraint: &str, column: &str, ty: Type, target: &str, target_ty: Type) -> Error {
+    Error::new(
         sqlstate::DATATYPE_MISMATCH,
         format!("foreign key constraint \"{constraint}\" cannot be implemented"),
     )
     .detail(format!(
         "Key columns \"{column}\" and \"{target}\" are of incompatible types: {ty} and {target_ty}."
-    )))
+    ))
 }
 
 /// Names of the columns that a condition reads, in order of the table.
