@@ -33,6 +33,12 @@ impl Arguments {
         if let Some(filter) = &mut call.filter {
             self.replace(filter, None);
         }
+        // WITHIN GROUP sorts by the value of its argument, and needs only the type of the key.
+        if call.function.is_ordered_set() {
+            for (key, ..) in &mut call.order_by {
+                *key = Expr::Const(Datum::Null, key.ty());
+            }
+        }
         let order = call.order_by.iter_mut().map(|(expr, ..)| expr);
         for expr in call.args.iter_mut().chain(order) {
             self.replace(expr, call.filter.as_ref());
