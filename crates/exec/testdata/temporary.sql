@@ -95,3 +95,13 @@ SELECT * FROM t2;
 DISCARD TEMP;
 SELECT * FROM t2;
 SELECT count(*) FROM pg_class WHERE relpersistence = 't';
+-- A view that reads a temporary sequence is temporary.
+CREATE TEMP SEQUENCE ticket START 40;
+CREATE SEQUENCE invoice START 70;
+CREATE VIEW last_ticket AS SELECT last_value FROM ticket;
+CREATE VIEW last_of_both AS SELECT last_value, (SELECT last_value FROM ticket) AS ticket FROM invoice;
+CREATE VIEW last_invoice AS SELECT last_value FROM invoice;
+SELECT * FROM last_of_both;
+SELECT relname, relpersistence FROM pg_class WHERE relname LIKE 'last\_%' ORDER BY 1;
+DISCARD TEMP;
+SELECT relname FROM pg_class WHERE relname LIKE 'last\_%';

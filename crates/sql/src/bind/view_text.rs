@@ -184,6 +184,11 @@ pub(crate) struct Mentions {
 type Edit = (Range<usize>, String);
 
 impl Mentions {
+    /// The tables, views and sequences in FROM, and the types.
+    pub(super) fn named_objects(&self) -> impl Iterator<Item = DescriptorId> {
+        self.objects.iter().map(|(id, ..)| *id)
+    }
+
     /// The part of a text as it is stored: with every `*` written out, with the name that `name` gives for an object,
     /// and with literals that no setting changes.
     pub(crate) fn qualified(

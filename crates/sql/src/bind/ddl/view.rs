@@ -1,13 +1,12 @@
 //! CREATE VIEW: its columns, and the text that the catalog keeps.
 
-use catalog::{
-    AUDIT_LOG, CHECK_OPTION, DescriptorId, SECURITY_BARRIER, SECURITY_INVOKER, SESSION_SCHEMA, option_flag,
-};
+use catalog::{AUDIT_LOG, CHECK_OPTION, SECURITY_BARRIER, SECURITY_INVOKER, SESSION_SCHEMA, option_flag};
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result};
 
 use crate::bind::Binder;
 use crate::bind::errors::duplicate_column;
+use crate::bind::view_text::Mentions;
 use crate::deparse::quote_identifier;
 use crate::parse::ast::{self, NO_POS, Name};
 use crate::statement::{CreateView, Statement};
@@ -30,13 +29,7 @@ impl Binder<'_> {
         self.settle_collations(&rel, |column| {
             format!("could not determine which collation to use for view column \"{}\"", column.name)
         })?;
-        // A view that reads a temporary table is temporary itself.
-        let is_temporary = |id: DescriptorId| {
-            let schema = self.catalog.table_by_id(id).and_then(|t| self.catalog.schema_by_id(t.schema));
-            schema.is_some_and(|schema| schema.temporary.is_some())
-        };
-        let becomes_temporary =
-            name.schema != SESSION_SCHEMA && self.depends.iter().any(|(id, _)| is_temporary(*id));
+        let becomes_temporary = name.schema != SESSION_SCHEMA && self.reads_temporary_relation(&mentions);
         if becomes_temporary {
             name = self.new_name(&create.name[create.name.len() - 1..], true)?;
         }
@@ -102,6 +95,14 @@ impl Binder<'_> {
                 .collect(),
             depends_on,
         })))
+    }
+
+    /// Whether the query that was just bound reads a temporary table, view or sequence.
+    fn reads_temporary_relation(&self, mentions: &Mentions) -> bool {
+        let tables = self.depends.iter().filter_map(|(id, _)| self.catalog.table_by_id(*id));
+        let sequences = mentions.named_objects().filter_map(|id| self.catalog.sequence_by_id(id));
+        let schemas = tables.map(|table| table.schema).chain(sequences.map(|sequence| sequence.schema));
+        schemas.filter_map(|id| self.catalog.schema_by_id(id)).any(|schema| schema.temporary.is_some())
     }
 
     /// Returns 22023 if one of the options that a view is given is unknown, or is given twice.
