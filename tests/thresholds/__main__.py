@@ -23,10 +23,10 @@ def main() -> int:
     parser.add_argument("--shards", action="store_true", help="gives each table with a primary key a distribution column")
     parser.add_argument("--postgres", metavar="URL", help="a PostgreSQL 15; without it, `compare` does not run")
     parser.add_argument("--blame", action="store_true", help="repeats a run that fails until it knows which thresholds cause that")
-    parser.add_argument("--write-list", action="store_true", help="only generates the page that lists the thresholds")
+    parser.add_argument("--list", action="store_true", help="only prints each threshold with its default, drawn values and meaning")
     options = parser.parse_args()
-    if options.write_list:
-        registry.PAGE.write_text(registry.page())
+    if options.list:
+        print(registry.listing())
         return 0
     os.environ[PARTS] = f"{options.parts},{options.large_parts}"
     if options.shards:

@@ -20,8 +20,13 @@ def test_names_are_unique_and_described():
         assert entry["description"].endswith(".")
 
 
-def test_the_page_lists_the_registry():
-    assert registry.PAGE.read_text() == registry.page(), "run `cargo xtask thresholds --write-list`"
+def test_the_list_has_each_drawn_threshold():
+    rows = [re.split(r"  +", line, maxsplit=3) for line in registry.listing().splitlines()]
+    assert rows[0] == ["name", "default", "tests draw", "meaning"]
+    drawn = [entry for entry in registry.thresholds({}) if entry["drawn"]]
+    assert len(drawn) > 100
+    for entry in drawn:
+        assert [entry["name"], entry["default"], entry["drawn"], entry["description"]] in rows
 
 
 def test_only_a_seed_or_a_pin_changes_a_value():

@@ -57,6 +57,8 @@ cargo xtask COMMAND
                 any of these with a simulator that takes longer to build, and runs faster
   thresholds [--release | --binary PATH] [--seeds N] [--from M] [--blame]
                 run tests on three nodes with tiny thresholds, once for each seed; --help lists the suites
+  thresholds --list
+                print each threshold with its default, the values that tests draw, and its meaning
   chaos [--release | --binary PATH] [--minutes N] [--faults kill,pause,…] [--seed N]
                 three real nodes under load, and a fault every ten seconds; --help lists them
   soak [--release | --binary PATH] [--minutes N] [--rate N] [--seed N]
