@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use base::version::Version;
 use external_storage::Stores;
+use placement_planner::Locality;
 use security::Security;
 
 use crate::clock::ClockConfig;
 use crate::cluster::Identity;
 use crate::descriptors::Shares;
-use crate::placement::{Limits, Locality};
+use crate::placement::Limits;
 use crate::telemetry::Telemetry;
 
 /// The configuration of a node.

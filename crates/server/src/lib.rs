@@ -31,7 +31,6 @@ mod reload;
 pub mod repair;
 mod settings;
 mod sickness;
-pub mod system_keys;
 pub mod telemetry;
 mod worse_plans;
 

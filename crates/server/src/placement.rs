@@ -2,54 +2,38 @@
 //!
 //! ```text
 //!   every node            zones        reads the zone configurations from the catalog
-//!                         ties         samples which ranges its transactions use together
+//!                         tie_recorder samples which ranges its transactions use together
 //!                         reporter     tells the planner its usage, and which of its ranges have changed
 //!   every leaseholder     splitter     splits its ranges that are large or busy, or lie in two zones
 //!                         mover        moves a replica or a leadership, or merges two ranges, as the planner asks
 //!                         settle       moves ranges to their regions at once, for a statement that waits
 //!                         residency    refuses a replica outside of a restricted home
 //!                         frozen       ends merges that were interrupted
-//!   the planner           balancer     survey ──► cost ──► groups, raft_groups, trials ──► plan ──► queue ──► the leaseholders
+//!   the planner           balancer     survey ──► the crate `placement-planner` ──► the leaseholders
 //! ```
 //! The planner is the leaseholder of the first range. So there is one at a time, and another node takes over when it
 //! fails. Each leaseholder keeps the number of its replicas itself, without a planner (`cluster::replication`).
 
-pub mod alignment;
 pub mod balancer;
-pub mod cost;
-pub mod cuts;
 pub mod departures;
 mod failed_move;
-pub mod fit;
-pub mod forced_regrouping;
 pub mod frozen;
-pub mod groups;
-pub mod locality;
 pub mod mover;
 pub mod overview;
-pub mod plan;
-pub mod queue;
-pub mod raft_groups;
 pub mod range_log;
 pub mod reporter;
 pub mod residency;
 pub mod settle;
-pub mod shards;
-pub mod slices;
 pub mod splitter;
 pub mod spread;
 pub mod survey;
-pub mod ties;
-pub mod trials;
-mod unions;
-pub mod usage;
+pub mod tie_recorder;
 pub mod zones;
 
 use std::time::Duration;
 
 use base::version::{ClusterVersion, Version};
 pub use catalog::zone::RANGE_BYTES_MIN;
-pub use locality::Locality;
 
 use crate::settings::{MERGE_AFTER, RANGE_REQUESTS_MAX, SPLITS_BY_LOAD};
 

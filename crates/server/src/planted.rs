@@ -19,10 +19,6 @@ base::planted_bugs! {
     LeaseSurvivesClockStep,
     /// Against CL5: a node that starts does not ask the others for their time.
     StartWithoutComparingClocks,
-    /// Against MR3: a restricted range with too few replicas gets one in another region.
-    RepairLeavesRegion,
-    /// Against DI1: a range that must survive a region gets most of its voters in one.
-    QuorumInOneRegion,
     /// Against SN1: a node whose disk hangs does not withdraw.
     HungNodeStays,
     /// Against SN2: a node whose disk is full keeps its leaderships, and does not withdraw.

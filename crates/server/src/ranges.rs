@@ -85,7 +85,7 @@ impl Ranges {
     /// # Errors
     /// If the range is unavailable for long.
     pub async fn split(&self, at: Key, mergeable: bool) -> Result<(), KvError> {
-        if !crate::system_keys::may_begin_range(&at, self.statuses.peers.network().version()) {
+        if !placement_planner::system_keys::may_begin_range(&at, self.statuses.peers.network().version()) {
             let why = format!("no range may begin at the system key {at}");
             return Err(KvError::Unavailable { range: FIRST_RANGE, why });
         }

@@ -8,15 +8,6 @@ use crate::placement::Limits;
 const DAY_SECONDS: u64 = 86_400;
 
 base::threshold! {
-    /// Whether replicas and leases move to even out the data and the load of the nodes. Repairs, decommissions, merges
-    /// and moves that follow zones or clients go on without it.
-    pub(crate) REBALANCES: bool = true, Switch "kv.rebalancing.enabled", settable false..=true;
-    /// How many replicas move to one node at the same time. The replacements of lost replicas do not count.
-    pub(crate) ARRIVING_MAX: usize = 2, Count "kv.rebalancing.max_incoming_replicas", settable 1..=16;
-    /// How many leases move at the same time. Among ranges with few requests, one in 64 may move if that is more.
-    pub(crate) TRANSFERS_MAX: usize = 16, Count "kv.rebalancing.max_lease_transfers", settable 1..=256;
-    /// Whether small neighbouring ranges with few requests are merged.
-    pub(crate) MERGES: bool = true, Switch "kv.range_merge.enabled", settable false..=true;
     /// How long ranges must have had few requests before they are merged. Replaces `--merge-after`.
     pub(crate) MERGE_AFTER: Duration = Duration::from_secs(300), Time "kv.range_merge.quiet_period",
         settable Duration::from_secs(1)..=Duration::from_secs(30 * DAY_SECONDS);

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use base::env::{Blocking, Env, ModelCpu, Rng};
 use base::version::Version;
+use placement_planner::Locality;
 use replica::Store;
-use server::placement::{Limits, Locality};
+use server::placement::Limits;
 use server::{Config, Node};
 use storage::MemEngine;
 use tokio::sync::{Notify, watch};

@@ -321,10 +321,10 @@ const BUGS: &[(&str, &str, fn())] = &[
         || replica::plant(replica::Bug::SilenceRenewsLease),
     ),
     ("repair-leaves-region", "--faults kill --workloads region-residency --regions 2", || {
-        server(server::planted::Bug::RepairLeavesRegion)
+        placement_planner(placement_planner::planted::Bug::RepairLeavesRegion)
     }),
     ("quorum-in-one-region", "--faults region-kill --workloads region-survival --nodes 4", || {
-        server(server::planted::Bug::QuorumInOneRegion)
+        placement_planner(placement_planner::planted::Bug::QuorumInOneRegion)
     }),
     ("write-before-placed", "--faults kill --workloads region-residency --regions 1", || {
         exec(exec::planted::Bug::WriteBeforePlaced)
@@ -595,6 +595,12 @@ fn exec(bug: exec::planted::Bug) {
 #[cfg(debug_assertions)]
 fn jobs(bug: jobs::planted::Bug) {
     std::mem::forget(jobs::planted::plant(bug));
+}
+
+/// Activates a bug of `placement-planner` until the program ends.
+#[cfg(debug_assertions)]
+fn placement_planner(bug: placement_planner::planted::Bug) {
+    std::mem::forget(placement_planner::planted::plant(bug));
 }
 
 /// Activates a bug of `rpc` until the program ends.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use server::placement::Locality;
+use placement_planner::Locality;
 
 use crate::Options;
 use crate::net::{Host, Network};

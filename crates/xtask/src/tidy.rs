@@ -62,6 +62,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("system-views", 8),
     ("jobs", 8),
     ("advisory-locks", 8),
+    ("placement-planner", 8),
     ("exec-state", 9),
     ("exec-operators", 10),
     ("external-connections", 10),

@@ -1,7 +1,7 @@
 //! The locality of a node from the labels of its Kubernetes node. Kubernetes does not pass them to pods.
 
 use anyhow::{Context as _, Result, anyhow};
-use server::placement::Locality;
+use placement_planner::Locality;
 
 use super::api::{ANSWER_WITHIN, Api, is_name, retrying};
 use crate::data_dir::DataDir;

@@ -8,6 +8,9 @@ use base::trace::SpanRecord;
 use base::version::Version;
 use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp};
 use bytes::Bytes;
+use placement_planner::Locality;
+use placement_planner::plan::Move;
+use placement_planner::ties::Ties;
 use proto::replica_leases::{LeaseAnswer, LeaseGrants};
 use proto::{
     BatchResponse, ForwardOutcome, Guard, KvError, Merge, RangeDescriptor, RangeEvent, RangeLoad,
@@ -32,10 +35,8 @@ use super::{commit_notices, forwarded_commits};
 use crate::external_io::FolderCall;
 use crate::placement::mover::Mover;
 use crate::placement::overview::{NodeReport, RangeCosts, Summary};
-use crate::placement::plan::Move;
 use crate::placement::reporter::Cursor;
-use crate::placement::ties::Ties;
-use crate::placement::{Locality, settle, survey};
+use crate::placement::{settle, survey};
 use crate::repair::RepairCall;
 
 pub(crate) const V4: Version = Version::INITIAL;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Key, NodeId, RangeId, Span};
 use catalog::zone::Zone;
+use placement_planner::{Locality, fit};
 use proto::{ClusterView, KvError, RangeDescriptor, RangeEvent, RangeLoad, RangeMode, RangeStatus};
 use replica::Store;
 
@@ -12,7 +13,6 @@ use super::peers::Peers;
 use super::replication::plan::NodeCondition;
 use super::replication::{look, next_members};
 use crate::placement::overview::Overview;
-use crate::placement::{Locality, fit};
 
 /// The status of ranges. Cheap to clone.
 #[derive(Clone)]

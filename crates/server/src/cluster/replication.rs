@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use catalog::zone::ZoneMap;
+use placement_planner::{Locality, fit};
 use proto::{KvError, RangeDescriptor, RangeEvent};
 use replica::{Members, RangeSelection, Store};
 use rpc::Network;
@@ -20,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::placement::overview::Overview;
 use crate::placement::range_log::Action;
-use crate::placement::{Locality, fit, residency};
+use crate::placement::residency;
 use plan::{NodeCondition, members, plan};
 use setback::Setback;
 

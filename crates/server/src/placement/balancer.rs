@@ -8,6 +8,15 @@ use base::version::Version;
 use base::{Key, NodeId, ProcessId, RangeId};
 use catalog::zone::ZoneMap;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use placement_planner::alignment::AlignedIndexes;
+use placement_planner::forced_regrouping::{ForcedRegrouping, IS_FORCED};
+use placement_planner::plan::{Change, Cut, Division, Move, Reason, View, plan, relief};
+use placement_planner::queue::{MoveQueue, QUEUED_MAX};
+use placement_planner::raft_groups::{self, Half, Regrouping};
+use placement_planner::slices::Slicer;
+use placement_planner::ties::Ties;
+use placement_planner::trials::Trials;
+use placement_planner::{cuts, groups};
 use proto::{BoxFuture, RangeEvent};
 use replica::KeySample;
 use tokio::time::Instant;
@@ -15,21 +24,13 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Coordinator;
 
-use super::alignment::AlignedIndexes;
 use super::departures::{self, Departure, Departures};
 use super::failed_move::FailedMove;
-use super::forced_regrouping::{ForcedRegrouping, IS_FORCED};
 use super::mover::Mover;
 use super::overview::{NodeSummary, Summary};
-use super::plan::{Change, Cut, Division, Move, Reason, View, plan, relief};
-use super::queue::{MoveQueue, QUEUED_MAX};
-use super::raft_groups::{self, Half, Regrouping};
 use super::range_log::Action;
-use super::slices::Slicer;
 use super::survey::{self, ANSWERED_WITHIN, History, Survey};
-use super::ties::Ties;
-use super::trials::Trials;
-use super::{Limits, PLAN_EVERY, groups, splitter};
+use super::{Limits, PLAN_EVERY, splitter};
 use crate::cluster::calls::Call;
 use crate::cluster::range_status::RangeStatuses;
 use crate::ranges::{FIRST_RANGE, Ranges};
@@ -325,7 +326,7 @@ impl Balancer {
                 tokio::time::timeout(ANSWERED_WITHIN, asking).await.ok()?.ok()?
             };
             let aligned = if raft_groups::allows_groups(&range.zone) { aligned.clone() } else { AlignedIndexes::default() };
-            let slicer = Slicer::new(range, &samples, aligned, splitter::profile);
+            let slicer = Slicer::new(range, &samples, aligned, cuts::profile);
             tracing::debug!(range = %id, samples = samples.len(), halves = ?slicer.slices(2), "a range may be split");
             Some((id, slicer))
         });

@@ -6,11 +6,10 @@ use std::sync::Arc;
 use base::NodeId;
 use catalog::zone::{Zone, ZoneMap};
 use datum::Error;
+use placement_planner::Locality;
+use placement_planner::fit;
 use serde::{Deserialize, Serialize};
 use txn::{Coordinator, TxnOptions};
-
-use super::fit;
-use super::locality::Locality;
 
 /// The format of the record: this byte, then the nodes as postcard writes them. A change needs a new number and a decoder
 /// for the old one.

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use placement_planner::plan::{Change, Move, Reason};
 use tokio::time::Instant;
 
 use super::PLAN_EVERY;
 use super::mover::has_cost_an_election;
-use super::plan::{Change, Move, Reason};
 use super::survey::LED_AT_LEAST;
 
 /// A move that has failed.

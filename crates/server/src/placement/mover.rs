@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use base::{NodeId, RangeId};
+use placement_planner::plan::{Change, Move, Reason};
 use proto::{Merge, RangeDescriptor};
 use replica::Members;
 
 use super::overview::Claim;
-use super::plan::{Change, Move, Reason};
 use super::residency;
 use crate::cluster::calls::Call;
 use crate::cluster::range_status::RangeStatuses;

@@ -8,15 +8,15 @@ use std::time::Duration;
 use base::{NodeId, ProcessId, RangeId};
 use catalog::zone::ZoneMap;
 use parking_lot::{Mutex, RwLock};
+use placement_planner::Locality;
 use proto::{RangeDescriptor, RangeLoad};
 use rpc::Network;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::locality::Locality;
 use super::range_log::RangeLog;
 use super::reporter::Reporter;
-use super::ties::TieRecorder;
+use super::tie_recorder::TieRecorder;
 use crate::cluster::txn_status::LocalSql;
 
 /// The cores that ranges take on the nodes of their leaseholders.

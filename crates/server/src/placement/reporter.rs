@@ -9,6 +9,7 @@ use std::sync::Arc;
 use base::env::Cpu;
 use base::{ProcessId, RangeId};
 use parking_lot::Mutex;
+use placement_planner::usage::{Usage, UsageMeter};
 use proto::KvError;
 use replica::{RangeCpu, RangeSelection, Store};
 use serde::{Deserialize, Serialize};
@@ -16,7 +17,6 @@ use tokio::time::Instant;
 
 use super::Limits;
 use super::overview::LedRange;
-use super::usage::{Usage, UsageMeter};
 
 /// A size or a rate is reported again when it has changed by this share.
 const TOLERANCE: f64 = 0.05;

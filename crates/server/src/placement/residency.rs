@@ -8,13 +8,13 @@ use std::time::Duration;
 use base::NodeId;
 use base::version::Version;
 use catalog::zone::Zone;
+use placement_planner::{Locality, fit};
 use proto::RangeDescriptor;
 use replica::{Members, Store};
 use rpc::Network;
 
 use super::overview::Overview;
 use super::zones::all_zones;
-use super::{Locality, fit};
 
 /// The repairs of other ranges wait while the zones are read.
 const READ_WITHIN: Duration = Duration::from_secs(2);

@@ -14,14 +14,14 @@ use base::{Key, NodeId, RangeId, Span};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
+use placement_planner::fit;
+use placement_planner::plan::{Change, Move, Reason};
 use proto::{BoxFuture, RangeDescriptor, RangeEvent, RangeStatus};
 use replica::Members;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
 
-use super::fit;
 use super::mover::{CONFIRMED_WITHIN, Mover};
-use super::plan::{Change, Move, Reason};
 use super::range_log::Action;
 use crate::cluster::calls::Call;
 use crate::cluster::range_status::{RangeStatuses, covers};

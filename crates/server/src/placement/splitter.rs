@@ -1,6 +1,6 @@
 //! Splits the ranges that this node leads and that are large or busy, or lie in two zones.
 //!
-//! Splits for CPU time are the planner's decision ([`super::trials`]), because only it knows whether another node has room.
+//! Splits for CPU time are the planner's decision ([`placement_planner::trials`]), because only it knows whether another node has room.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,20 +9,20 @@ use base::map::HashMap;
 use base::version::Version;
 use base::{Key, RangeId, Span};
 use catalog::zone::ZoneMap;
+use placement_planner::cuts::profile;
+use placement_planner::plan::Cut;
+use placement_planner::{shards, system_keys};
 use proto::{KvError, RangeDescriptor, RangeEvent, RangeLoad};
-use replica::{Activity, Indivisible, KeySample, RangeSelection, Store};
+use replica::{Activity, Indivisible, RangeSelection, Store};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::cuts::Profile;
+use super::Limits;
 use super::overview::Overview;
-use super::plan::Cut;
 use super::range_log::Action;
-use super::{Limits, shards};
 use crate::cluster::peers::Peers;
 use crate::ranges::Ranges;
 use crate::settings::SPLITS_BY_LOAD;
-use crate::system_keys;
 
 /// Interval between two passes over the ranges with requests.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -61,12 +61,6 @@ pub async fn run(
         }
     };
     stop.run_until_cancelled(splitting).await;
-}
-
-/// Where a range with these requests may be cut.
-pub(super) fn profile(span: &Span, samples: &[KeySample]) -> Profile {
-    let align = |key: &Key| system_keys::boundary(span, shards::align(key.clone(), span));
-    Profile::new(&span.start, samples, |key| align(key).filter(|at| *at < span.end))
 }
 
 /// Splits a range or a Raft group on any node, and logs that here.

@@ -7,19 +7,19 @@ use std::time::Duration;
 
 use base::{Key, NodeId, Span};
 use catalog::zone::Zone;
+use placement_planner::fit::{self, Misfit};
+use placement_planner::plan::{Change, Move, Reason};
+use placement_planner::settings::REBALANCES;
 use proto::{
     RangeDescriptor, RangeMode, RangeStatus, ReadOptions, Request, Response, ScanRequest, ScanResponse,
     ScanRows,
 };
 use txn::Coordinator;
 
-use super::fit::{self, Misfit};
 use super::mover::Mover;
 use super::overview::NodeSummary;
-use super::plan::{Change, Move, Reason};
 use crate::cluster::calls::Call;
 use crate::cluster::range_status::RangeStatuses;
-use crate::settings::REBALANCES;
 
 /// The most moves and pauses for one range.
 const STEPS_MAX: usize = 12;
@@ -143,10 +143,10 @@ async fn is_empty(coordinator: &Coordinator, span: Span) -> bool {
 #[cfg(test)]
 mod tests {
     use base::RangeId;
+    use placement_planner::Locality;
     use proto::ReplicaDescriptor;
 
     use super::*;
-    use crate::placement::Locality;
 
     /// The replicas and leases of six nodes, after twelve ranges were split off on the first three.
     fn spread(zone: &Zone) -> ([u32; 6], [u32; 6]) {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use base::{Key, NodeId, RangeId, Span};
 use exec::jobs::Job;
 use futures::future::join_all;
+use placement_planner::fit;
 use proto::{RangeEvent, RangeStatus};
 use replica::{CheckError, CheckId, CheckMarker, Chunk, Position};
 use serde::de::DeserializeOwned;
@@ -17,7 +18,6 @@ use super::report::{self, Difference, RangeReport, ReplicaReport, Verdict};
 use super::{Pace, Repair, RepairCall};
 use crate::cluster::ask::Ask;
 use crate::cluster::range_status::RangeStatuses;
-use crate::placement::fit;
 use crate::placement::range_log::Action;
 
 /// Timeout of a call to a replica.

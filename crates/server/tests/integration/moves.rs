@@ -1,9 +1,9 @@
 //! Moves of ranges that do not end as planned.
 
+use placement_planner::plan::{Change, Move, Reason};
 use proto::RangeDescriptor;
 use server::Config;
 use server::placement::mover::Mover;
-use server::placement::plan::{Change, Move, Reason};
 
 use crate::support::{TestNode, three_nodes, until};
 

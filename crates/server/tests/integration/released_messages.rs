@@ -88,7 +88,7 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<server::placement::overview::NodeReport>(recorded, "placement-answer");
     check::<Vec<(RangeId, proto::RangeLoad)>>(recorded, "loads-answer");
     check::<Vec<proto::RangeEvent>>(recorded, "range-log-answer");
-    check::<server::placement::Locality>(recorded, "locality-answer");
+    check::<placement_planner::Locality>(recorded, "locality-answer");
     check::<Vec<replica::Followers>>(recorded, "followers-answer");
     check::<lock_waits::Report>(recorded, "wait-report-answer");
     check::<table_locks::Answer>(recorded, "table-locks-answer");

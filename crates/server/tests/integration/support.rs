@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use server::placement::{Limits, Locality};
+use placement_planner::Locality;
+use server::placement::Limits;
 use server::{Config, Node, StartError};
 use storage::{Engines, MemEngine};
 use tokio::task::JoinHandle;

@@ -7,10 +7,9 @@ use std::collections::BTreeSet;
 
 use base::NodeId;
 use catalog::zone::Zone;
+use placement_planner::Locality;
+use placement_planner::fit::{self, Misfit};
 use proto::RangeDescriptor;
-
-use crate::placement::Locality;
-use crate::placement::fit::{self, Misfit};
 
 /// The state of a node, as this one sees it.
 #[derive(Clone, Debug, Default, PartialEq)]

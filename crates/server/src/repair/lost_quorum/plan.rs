@@ -100,7 +100,7 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
         keys.entry(part.id).or_default().push(Span::new(part.span.start.clone(), end.clone()));
         if end < next {
             let span = Span::new(end, next);
-            if !crate::system_keys::may_be_lost(&span) {
+            if !placement_planner::system_keys::may_be_lost(&span) {
                 return Err(NO_SYSTEM_KEYS.to_owned());
             }
             let node = free_node(survivors, &ranges, &span).ok_or_else(|| {

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use base::NodeId;
 use catalog::zone::Zone;
+use placement_planner::fit::{self, Misfit};
 use proto::RangeDescriptor;
 use replica::Members;
 
 use super::{Choice, NodeCondition};
-use crate::placement::fit::{self, Misfit};
 
 /// The non-voters that a range should have beside these voters. Replicas that it has are preferred.
 pub fn non_voters(
@@ -85,11 +85,11 @@ pub fn best_voters(
 #[cfg(test)]
 mod tests {
     use base::{RangeId, Span};
+    use placement_planner::Locality;
     use proto::ReplicaDescriptor;
 
     use super::*;
     use crate::cluster::replication::plan::plan;
-    use crate::placement::Locality;
 
     /// One node for each letter, which names its region. A capital letter is a lost node.
     fn nodes(regions: &str) -> Vec<NodeCondition> {
