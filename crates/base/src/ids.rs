@@ -30,8 +30,14 @@ id!(
     "n"
 );
 id!(
-    /// A range: a span of the keyspace that one Raft group replicates.
+    /// A range: a span of the keyspace. Users see this id. Requests, replicas and logs go by the [`GroupId`].
     RangeId,
+    "r"
+);
+id!(
+    /// A Raft group: one log and one lease for one or more ranges. It has the number of its home range, and is displayed
+    /// like that range.
+    GroupId,
     "r"
 );
 id!(
@@ -40,6 +46,21 @@ id!(
     ProcessId,
     "p"
 );
+
+impl RangeId {
+    /// The Raft group that this range has founded. That group has ended if the range is now a guest of another, and a
+    /// range that began as a guest has founded none. So only a descriptor says which group has the range today.
+    pub fn founded_group(self) -> GroupId {
+        GroupId(self.0)
+    }
+}
+
+impl GroupId {
+    /// The range that has founded this group. It stays in the group as long as that exists (RG1).
+    pub fn home_range(self) -> RangeId {
+        RangeId(self.0)
+    }
+}
 
 /// A transaction. Every attempt and every replay has a new id (T5a).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]

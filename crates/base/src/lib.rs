@@ -30,7 +30,7 @@ pub mod version;
 pub mod volume;
 
 pub use hybrid_clock::{Timestamp, Uptime};
-pub use ids::{NodeId, ProcessId, RangeId, TxnId};
+pub use ids::{GroupId, NodeId, ProcessId, RangeId, TxnId};
 /// For the macros that declare thresholds and planted bugs.
 #[doc(hidden)]
 pub use inventory;

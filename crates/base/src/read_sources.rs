@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use crate::{Key, NodeId, RangeId, Timestamp};
+use crate::{GroupId, Key, NodeId, Timestamp};
 
 thread_local! {
     static CURRENT: RefCell<ReadSources> = const { RefCell::new(ReadSources::new()) };
@@ -20,7 +20,7 @@ pub struct ReadSources {
     /// Only keys that begin with at least this byte count. `None`: nobody collects.
     prefix: Option<u8>,
     read_ts: Timestamp,
-    replicas: Vec<(RangeId, NodeId)>,
+    replicas: Vec<(GroupId, NodeId)>,
 }
 
 impl ReadSources {
@@ -38,14 +38,14 @@ impl ReadSources {
 
     /// A replica has answered a read that begins at this key.
     #[inline]
-    pub fn note(key: &Key, read_ts: Timestamp, range: RangeId, node: NodeId) {
+    pub fn note(key: &Key, read_ts: Timestamp, group: GroupId, node: NodeId) {
         CURRENT.with_borrow_mut(|sources| {
             if sources.prefix.is_none() || sources.prefix.as_ref() > key.as_bytes().first() {
                 return;
             }
             sources.read_ts = sources.read_ts.max(read_ts);
-            if let Err(at) = sources.replicas.binary_search(&(range, node)) {
-                sources.replicas.insert(at, (range, node));
+            if let Err(at) = sources.replicas.binary_search(&(group, node)) {
+                sources.replicas.insert(at, (group, node));
             }
         });
     }
@@ -55,8 +55,8 @@ impl ReadSources {
         self.read_ts
     }
 
-    /// Each range with the node that has answered for it, in ascending order.
-    pub fn replicas(&self) -> &[(RangeId, NodeId)] {
+    /// Each Raft group with the node that has answered for it, in ascending order.
+    pub fn replicas(&self) -> &[(GroupId, NodeId)] {
         &self.replicas
     }
 }
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     fn note(key: &'static [u8], wall: u64, range: u64) {
-        ReadSources::note(&Key::from(key), Timestamp::new(wall, 0), RangeId(range), NodeId(1));
+        ReadSources::note(&Key::from(key), Timestamp::new(wall, 0), GroupId(range), NodeId(1));
     }
 
     #[test]
@@ -120,7 +120,7 @@ mod tests {
             Pin::new(&mut sources.collect(b'a', reading)).poll(&mut Context::from_waker(Waker::noop()));
         assert!(polled.is_ready());
         note(b"a", 9, 9);
-        assert_eq!(sources.replicas(), [(RangeId(5), NodeId(1)), (RangeId(7), NodeId(1))]);
+        assert_eq!(sources.replicas(), [(GroupId(5), NodeId(1)), (GroupId(7), NodeId(1))]);
         assert_eq!(sources.read_ts(), Timestamp::new(3, 0));
     }
 }

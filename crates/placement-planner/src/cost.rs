@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use replica::RangeCpu;
 
 use crate::plan::View;
@@ -52,7 +52,7 @@ impl Cost {
 }
 
 /// Gives each range of the view its cost, from what its leaseholder has `measured`.
-pub fn assign(view: &mut View, measured: &BTreeMap<RangeId, RangeCpu>) {
+pub fn assign(view: &mut View, measured: &BTreeMap<GroupId, RangeCpu>) {
     view.is_measured = true;
     for (id, range) in &mut view.ranges {
         let cpu = measured.get(id).copied().unwrap_or_default();

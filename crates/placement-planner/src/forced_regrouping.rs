@@ -1,7 +1,7 @@
 //! [`ForcedRegrouping`]: random joins and leaves of Raft groups, for the simulator and for chaos tests. No I/O.
 
 use base::env::Rng;
-use base::{Key, RangeId, Span};
+use base::{GroupId, Key, Span};
 use proto::{RangeDescriptor, SpanSet};
 
 use crate::plan::{Cut, Division, View};
@@ -30,7 +30,7 @@ impl ForcedRegrouping {
             return real.clone();
         }
         let salt = rng.next_u64();
-        let mut all: Vec<RangeId> = view.ranges.keys().copied().collect();
+        let mut all: Vec<GroupId> = view.ranges.keys().copied().collect();
         all.retain(|id| view.ranges[id].span.end > catalog::keys::first_row());
         all.sort_by_cached_key(|id| Rng::new(salt ^ id.0).next_u64());
         Ties(
@@ -62,7 +62,11 @@ impl ForcedRegrouping {
                 _ => return None,
             };
             let reason = "test.forced_regrouping is on";
-            (!leaving.is_empty()).then_some(Division { range: group.id, cut: Cut::Leave(leaving), reason })
+            (!leaving.is_empty()).then_some(Division {
+                range: group.id.home_range(),
+                cut: Cut::Leave(leaving),
+                reason,
+            })
         };
         view.raft_groups.values().filter_map(leave).collect()
     }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use base::RangeId;
+use base::GroupId;
 
 use crate::plan::View;
 use crate::ties::Ties;
@@ -22,7 +22,7 @@ const SHARE_MIN: f64 = 0.02;
 const HOLDS_DOWN_TO: f64 = 0.1;
 
 /// The group of each range that has one. A group is named after one of its ranges.
-pub type Groups = BTreeMap<RangeId, RangeId>;
+pub type Groups = BTreeMap<GroupId, GroupId>;
 
 /// What the ranges of a group have together.
 struct Sums {
@@ -50,11 +50,11 @@ pub fn assign(view: &View, ties: &Ties, before: Option<&Groups>) -> Groups {
         }
     }
     // Of two similar ties, the one that holds a group comes first.
-    let strength = |tie: &(RangeId, RangeId, f64, bool)| if tie.3 { 2.0 * tie.2 } else { tie.2 };
+    let strength = |tie: &(GroupId, GroupId, f64, bool)| if tie.3 { 2.0 * tie.2 } else { tie.2 };
     all.sort_by(|a, b| strength(b).total_cmp(&strength(a)));
 
     let capacity = view.capacity();
-    let alone = |id: RangeId| {
+    let alone = |id: GroupId| {
         let range = &view.ranges[&id];
         let requests = range.load.requests;
         Sums { ranges: 1, requests, weight: range.cost.map_or(requests, |cost| cost.lead) }

@@ -30,7 +30,7 @@ mod together;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use base::{NodeId, RangeId, Span};
+use base::{NodeId, GroupId, Span};
 use catalog::zone::Zone;
 use proto::{RangeDescriptor, RangeLoad, SpanSet};
 use serde::{Deserialize, Serialize};
@@ -85,8 +85,8 @@ pub fn plan(view: &View) -> Vec<Move> {
 pub struct View {
     /// All nodes.
     pub nodes: BTreeMap<NodeId, NodeView>,
-    /// All ranges that have a leaseholder.
-    pub ranges: BTreeMap<RangeId, RangeView>,
+    /// All Raft groups that have a leaseholder. The planner treats each as one range.
+    pub ranges: BTreeMap<GroupId, RangeView>,
     /// Moves that have begun.
     pub moving: Vec<Move>,
     /// The ranges contain all keys. Otherwise the sums for the nodes are wrong.
@@ -98,13 +98,13 @@ pub struct View {
     /// Where a trial wants some ranges.
     pub targets: Vec<Target>,
     /// Ranges whose merge into their left neighbour has failed a short time ago.
-    pub failed_merges: BTreeSet<RangeId>,
+    pub failed_merges: BTreeSet<GroupId>,
     /// Whether the setting and the cluster version let ranges share Raft groups.
     pub shares_groups: bool,
     /// The Raft groups with several ranges. Each is one entry of `ranges`.
-    pub raft_groups: BTreeMap<RangeId, RangeDescriptor>,
+    pub raft_groups: BTreeMap<GroupId, RangeDescriptor>,
     /// Lists of Raft groups that should become one, on the nodes of the first.
-    pub joins: Vec<Vec<RangeId>>,
+    pub joins: Vec<Vec<GroupId>>,
     /// How many replicas may be planned for a node beyond those that move at once.
     pub queued_max: usize,
 }
@@ -158,7 +158,7 @@ pub struct NodeView {
     pub usage: Usage,
 }
 
-/// A range.
+/// A Raft group: its home range, with the guests.
 #[derive(Clone, Debug)]
 pub struct RangeView {
     /// The version of its descriptor.
@@ -188,7 +188,7 @@ pub struct RangeView {
     /// It may be merged into its left neighbour.
     pub mergeable: bool,
     /// Transactions use it together with the other ranges of this group.
-    pub group: Option<RangeId>,
+    pub group: Option<GroupId>,
     /// Most of its requests come from the node of its leaseholder.
     pub is_with_clients: bool,
     /// It is busy or in a group, and its leadership has moved a short time ago.
@@ -238,8 +238,8 @@ impl RangeView {
 /// A change of one range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
-    /// The range.
-    pub range: RangeId,
+    /// The Raft group.
+    pub range: GroupId,
     /// The version of the descriptor for which this was planned.
     pub generation: u64,
     /// What changes.
@@ -268,14 +268,14 @@ pub enum Change {
     /// The next range is merged into this one.
     Merge {
         /// The next range.
-        right: RangeId,
+        right: GroupId,
         /// The version of its descriptor.
         generation: u64,
     },
     /// The ranges of another Raft group join that of this one. Since cluster version 8.
     Join {
         /// The other group.
-        right: RangeId,
+        right: GroupId,
         /// The version of its descriptor.
         generation: u64,
     },

@@ -65,7 +65,7 @@ fn receiver(step: &Move) -> Option<NodeId> {
 
 #[cfg(test)]
 mod tests {
-    use base::RangeId;
+    use base::GroupId;
 
     use super::*;
     use crate::plan::Reason;
@@ -74,7 +74,7 @@ mod tests {
     fn each_node_gets_two_replicas_at_a_time() {
         let step = |range, to| {
             let change = Change::Replica { from: NodeId(1), to: NodeId(to) };
-            Move { range: RangeId(range), generation: 1, change, via: None, reason: Reason::Size }
+            Move { range: GroupId(range), generation: 1, change, via: None, reason: Reason::Size }
         };
         let started = |queue: &mut MoveQueue| -> Vec<u64> {
             std::iter::from_fn(|| queue.start()).map(|(_, step)| step.range.0).collect()

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use catalog::KeyOwner;
 use catalog::zone::{Zone, ZoneMap};
 use proto::RangeDescriptor;
@@ -53,7 +53,7 @@ pub struct Advice {
 #[derive(Debug)]
 pub struct Half {
     /// Its id.
-    pub group: RangeId,
+    pub group: GroupId,
     /// Whether its indexes may be cut at the same value. Not if that has left most of its data where they were.
     pub by_value: bool,
     /// Why, for people.
@@ -64,11 +64,11 @@ pub struct Half {
 #[derive(Default)]
 pub struct Regrouping {
     /// When each group with guests last had requests.
-    used_at: BTreeMap<RangeId, Instant>,
+    used_at: BTreeMap<GroupId, Instant>,
     /// When each group was halved, and its size before that.
-    halved: BTreeMap<RangeId, (Instant, u64)>,
+    halved: BTreeMap<GroupId, (Instant, u64)>,
     /// The groups that could not become guests, the last pause of each, and when it ends.
-    paused: BTreeMap<RangeId, (Duration, Instant)>,
+    paused: BTreeMap<GroupId, (Duration, Instant)>,
 }
 
 impl Regrouping {
@@ -85,7 +85,7 @@ impl Regrouping {
             self.halved.retain(|id, _| view.ranges.contains_key(id));
             self.used_at.retain(|id, _| view.raft_groups.contains_key(id));
         }
-        let mut taken: BTreeSet<RangeId> =
+        let mut taken: BTreeSet<GroupId> =
             self.paused.iter().filter(|(_, (_, until))| now < *until).map(|(id, _)| *id).collect();
         let mut advice = Advice::default();
         let load_max = if view.is_measured { CORES_MAX } else { view.capacity().overload };
@@ -113,10 +113,10 @@ impl Regrouping {
         if view.shares_groups && view.complete && view.targets.is_empty() {
             for cluster in clusters(view, zones, ties, &taken) {
                 // It leaves its rows to a new range, which can join then.
-                if let Some(range) = cluster.iter().copied().find(|id| !view.may_share(&view.ranges[id])) {
+                if let Some(group) = cluster.iter().copied().find(|id| !view.may_share(&view.ranges[id])) {
                     let (cut, reason) =
                         (Cut::At(catalog::keys::first_row()), "system keys share no Raft group");
-                    advice.divisions.push(Division { range, cut, reason });
+                    advice.divisions.push(Division { range: group.home_range(), cut, reason });
                 }
                 let joining: Vec<_> =
                     cluster.into_iter().filter(|id| view.may_share(&view.ranges[id])).collect();
@@ -127,7 +127,7 @@ impl Regrouping {
     }
 
     /// The ranges of this group could not become guests, mostly because their row locks did not end.
-    pub fn join_has_failed(&mut self, group: RangeId, now: Instant) {
+    pub fn join_has_failed(&mut self, group: GroupId, now: Instant) {
         let pause = self.paused.get(&group).map_or(PAUSES.0, |(last, _)| PAUSES.1.min(2 * *last));
         self.paused.insert(group, (pause, now + pause));
     }
@@ -187,7 +187,7 @@ struct Cluster<'v> {
 }
 
 impl<'v> Cluster<'v> {
-    fn of(view: &'v View, id: RangeId) -> Cluster<'v> {
+    fn of(view: &'v View, id: GroupId) -> Cluster<'v> {
         let range = &view.ranges[&id];
         Cluster {
             first: range,
@@ -222,9 +222,9 @@ impl<'v> Cluster<'v> {
 }
 
 /// The strongest tie unites its sides first. No cluster has one of the `taken` groups.
-fn clusters(view: &View, zones: &ZoneMap, ties: &Ties, taken: &BTreeSet<RangeId>) -> Vec<Vec<RangeId>> {
+fn clusters(view: &View, zones: &ZoneMap, ties: &Ties, taken: &BTreeSet<GroupId>) -> Vec<Vec<GroupId>> {
     let first_row = catalog::keys::first_row();
-    let may_join = |id: &RangeId| {
+    let may_join = |id: &GroupId| {
         let range = &view.ranges[id];
         let is_plain = allows_groups(&range.zone) && range.non_voters.is_empty();
         is_plain
@@ -235,7 +235,7 @@ fn clusters(view: &View, zones: &ZoneMap, ties: &Ties, taken: &BTreeSet<RangeId>
     let gather = view.capacity().gather;
     let (ties, mut tables) = (noticeable(view, ties), BTreeMap::<u32, f64>::new());
     // A sample has few of the ties among the hundreds of ranges of a table.
-    let table = |id: &RangeId| KeyOwner::of(view.ranges[id].span.start.as_bytes()).map(|owner| owner.storage);
+    let table = |id: &GroupId| KeyOwner::of(view.ranges[id].span.start.as_bytes()).map(|owner| owner.storage);
     for ((a, b), rate) in &ties {
         for storage in table(a).into_iter().chain(table(b).filter(|_| table(a) != table(b))) {
             *tables.entry(storage).or_default() += rate;
@@ -249,7 +249,7 @@ fn clusters(view: &View, zones: &ZoneMap, ties: &Ties, taken: &BTreeSet<RangeId>
             both.rate += rate;
         }
     }
-    let is_tied = |id: &RangeId| {
+    let is_tied = |id: &GroupId| {
         table(id).and_then(|storage| tables.get(&storage)).is_some_and(|rate| *rate >= RATE_MIN)
     };
     let clusters = clusters.into_sets();
@@ -258,7 +258,7 @@ fn clusters(view: &View, zones: &ZoneMap, ties: &Ties, taken: &BTreeSet<RangeId>
 }
 
 /// Sorts the groups of a cluster. The others go to the nodes of the first one.
-fn host_first(mut groups: Vec<RangeId>, view: &View) -> Vec<RangeId> {
+fn host_first(mut groups: Vec<GroupId>, view: &View) -> Vec<GroupId> {
     let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
     for range in groups.iter().map(|id| &view.ranges[id]) {
         *led.entry(range.leader).or_default() += range.spans().count();
@@ -271,18 +271,19 @@ fn host_first(mut groups: Vec<RangeId>, view: &View) -> Vec<RangeId> {
 }
 
 /// The ties that count, between the groups of today. Among hundreds of ranges each single one is weak.
-fn noticeable(view: &View, ties: &Ties) -> Vec<((RangeId, RangeId), f64)> {
-    // A guest has the id that its group had.
+fn noticeable(view: &View, ties: &Ties) -> Vec<((GroupId, GroupId), f64)> {
+    // A tie may name a group that has joined another since.
     let guests = view.raft_groups.values().flat_map(RangeDescriptor::each_range);
-    let hosts: BTreeMap<RangeId, RangeId> = guests.map(|range| (range.range_id(), range.id)).collect();
-    let group = |id: &RangeId| hosts.get(id).copied().or(view.ranges.contains_key(id).then_some(*id));
-    let (mut current, mut sums) = (Ties::default(), BTreeMap::<RangeId, f64>::new());
+    let hosts: BTreeMap<GroupId, GroupId> =
+        guests.map(|range| (range.range_id().founded_group(), range.id)).collect();
+    let group = |id: &GroupId| hosts.get(id).copied().or(view.ranges.contains_key(id).then_some(*id));
+    let (mut current, mut sums) = (Ties::default(), BTreeMap::<GroupId, f64>::new());
     for ((a, b), rate) in &ties.0 {
         let Some((a, b)) = group(a).zip(group(b)).filter(|(a, b)| a != b) else { continue };
         *current.0.entry((a.min(b), a.max(b))).or_default() += rate;
         [a, b].into_iter().for_each(|id| *sums.entry(id).or_default() += rate);
     }
-    let requests = |id: &RangeId| view.ranges[id].load.requests;
+    let requests = |id: &GroupId| view.ranges[id].load.requests;
     let mut all = current.strongest_first();
     all.retain(|((a, b), _)| {
         let quieter = if requests(a) < requests(b) { a } else { b };

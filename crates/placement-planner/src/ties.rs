@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::RangeId;
+use base::GroupId;
 use serde::{Deserialize, Serialize};
 
 /// The rates are averaged over about this time.
@@ -17,7 +17,7 @@ const RATE_MIN: f64 = 0.05;
 
 /// For two ranges, the lower id first: the transactions per second that use both.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Ties(pub BTreeMap<(RangeId, RangeId), f64>);
+pub struct Ties(pub BTreeMap<(GroupId, GroupId), f64>);
 
 impl Ties {
     /// Adds those of another gateway.
@@ -28,7 +28,7 @@ impl Ties {
     }
 
     /// Averages in a sample of the `transactions` of the time that has `passed`.
-    pub fn update(&mut self, sample: &[BTreeSet<RangeId>], transactions: u64, passed: Duration) {
+    pub fn update(&mut self, sample: &[BTreeSet<GroupId>], transactions: u64, passed: Duration) {
         let seconds = passed.as_secs_f64().max(0.001);
         let old = (-seconds / AVERAGED_OVER.as_secs_f64()).exp();
         self.0.values_mut().for_each(|rate| *rate *= old);
@@ -47,7 +47,7 @@ impl Ties {
     }
 
     /// All ties. Equal ones are in the order of their ranges.
-    pub fn strongest_first(&self) -> Vec<((RangeId, RangeId), f64)> {
+    pub fn strongest_first(&self) -> Vec<((GroupId, GroupId), f64)> {
         let mut all: Vec<_> = self.0.iter().map(|(pair, rate)| (*pair, *rate)).collect();
         all.sort_by(|a, b| b.1.total_cmp(&a.1));
         all
@@ -58,8 +58,8 @@ impl Ties {
 mod tests {
     use super::*;
 
-    fn ranges(ids: impl IntoIterator<Item = u64>) -> BTreeSet<RangeId> {
-        ids.into_iter().map(RangeId).collect()
+    fn ranges(ids: impl IntoIterator<Item = u64>) -> BTreeSet<GroupId> {
+        ids.into_iter().map(GroupId).collect()
     }
 
     #[test]
@@ -84,6 +84,6 @@ mod tests {
         let mut ties = Ties::default();
         ties.update(&sample, 100_000, Duration::from_secs(5));
         assert_eq!(ties.0.len(), TIES_MAX);
-        assert!(ties.0.contains_key(&(RangeId(1_598), RangeId(1_599))));
+        assert!(ties.0.contains_key(&(GroupId(1_598), GroupId(1_599))));
     }
 }

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use tokio::time::Instant;
 
 use crate::plan::{Change, Reason, Target, View, rejoin, relief};
@@ -127,7 +127,7 @@ impl Trials {
     }
 
     /// PL5: the ranges for which a trial has failed under this load, with these nodes.
-    pub fn barred(&self, view: &View) -> BTreeSet<RangeId> {
+    pub fn barred(&self, view: &View) -> BTreeSet<GroupId> {
         let is_same = |then: Measurement| {
             then.nodes == view.usages().count() && is_within(then.commits, commits(view), SAME_LOAD_WITHIN)
         };
@@ -136,7 +136,7 @@ impl Trials {
     }
 
     /// Begins a trial, if one is expected to help. Only ranges with `slicers` are split.
-    pub fn begin(&mut self, view: &View, ties: &Ties, slicers: &BTreeMap<RangeId, Slicer>, now: Instant) {
+    pub fn begin(&mut self, view: &View, ties: &Ties, slicers: &BTreeMap<GroupId, Slicer>, now: Instant) {
         let Some((_, first_rate)) = self.needed.take() else { return };
         let barred = self.barred(view);
         let rejoined = rejoin::propose(view, ties, &barred);

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use base::RangeId;
+use base::GroupId;
 
 /// Each set has a value, and is named after its lowest range. A range that was not united is in no set.
 pub struct Unions<T> {
-    names: BTreeMap<RangeId, RangeId>,
-    sets: BTreeMap<RangeId, (Vec<RangeId>, T)>,
+    names: BTreeMap<GroupId, GroupId>,
+    sets: BTreeMap<GroupId, (Vec<GroupId>, T)>,
 }
 
 impl<T> Unions<T> {
@@ -19,8 +19,8 @@ impl<T> Unions<T> {
     /// no set. Returns the value of the set that has both now.
     pub fn unite(
         &mut self,
-        pair: [RangeId; 2],
-        alone: impl Fn(RangeId) -> T,
+        pair: [GroupId; 2],
+        alone: impl Fn(GroupId) -> T,
         both: impl FnOnce(&T, &T) -> Option<T>,
     ) -> Option<&mut T> {
         let names = pair.map(|id| self.names.get(&id).copied().unwrap_or(id));
@@ -38,12 +38,12 @@ impl<T> Unions<T> {
     }
 
     /// The name of the set of each range that is in one.
-    pub fn into_names(self) -> BTreeMap<RangeId, RangeId> {
+    pub fn into_names(self) -> BTreeMap<GroupId, GroupId> {
         self.names
     }
 
     /// The ranges of each set, and its value.
-    pub fn into_sets(self) -> impl Iterator<Item = (Vec<RangeId>, T)> {
+    pub fn into_sets(self) -> impl Iterator<Item = (Vec<GroupId>, T)> {
         self.sets.into_values()
     }
 }

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use base::{Key, RangeId, Span};
+use base::{GroupId, Key, Span};
 use bytes::Bytes;
 use datum::{Batch, RowLayout};
 use serde::{Deserialize, Serialize};
@@ -76,8 +76,8 @@ pub struct BatchResponse {
     pub values: Vec<BatchAnswer<Option<Bytes>>>,
     /// One for each of [`BatchRequest::spans`].
     pub pages: Vec<BatchAnswer<BatchPage>>,
-    /// Some of the rows of [`BatchScan::table`], read at the same snapshot, each with the range that has answered.
-    pub rows: Vec<(RangeId, Key, Option<Bytes>)>,
+    /// Some of the rows of [`BatchScan::table`], read at the same snapshot, each with the Raft group that has answered.
+    pub rows: Vec<(GroupId, Key, Option<Bytes>)>,
     /// Another node has answered some of it.
     #[serde(skip)]
     pub is_far: bool,

@@ -1,6 +1,6 @@
 //! [`KvError`]: why the KV layer could not serve a request.
 
-use base::{Key, NodeId, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, NodeId, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};
 
 use crate::records::{Intent, RangeDescriptor, TxnRecord};
@@ -19,16 +19,16 @@ pub enum KvError {
     /// This replica is not the leaseholder.
     #[error("this node is not the leaseholder of {range}")]
     NotLeader {
-        /// The range.
-        range: RangeId,
+        /// The Raft group.
+        range: GroupId,
         /// The node that may be the leaseholder.
         hint: Option<NodeId>,
     },
     /// There is no leaseholder or no quorum, or the node is stopping. The request was not evaluated.
     #[error("{range} is unavailable: {why}")]
     Unavailable {
-        /// The range.
-        range: RangeId,
+        /// The Raft group.
+        range: GroupId,
         /// The reason, for people.
         why: String,
     },

@@ -1,7 +1,7 @@
 //! A forwarded commit: one call has the validations of a commit, and the commands that may follow only if all of them
 //! succeed (W1, W2 in docs/internals/round-trips.md). Since cluster version 6.
 
-use base::RangeId;
+use base::GroupId;
 use serde::{Deserialize, Serialize};
 
 use crate::error::KvError;
@@ -11,9 +11,9 @@ use crate::kv::{Request, Response};
 #[derive(Clone, Debug)]
 pub struct ForwardedCommit {
     /// The validations.
-    pub validations: Vec<(RangeId, Request)>,
+    pub validations: Vec<(GroupId, Request)>,
     /// The one-range commit, or the prepares.
-    pub commands: Vec<(RangeId, Request)>,
+    pub commands: Vec<(GroupId, Request)>,
 }
 
 /// What became of a forwarded commit.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, NodeId, ProcessId, Span, Timestamp, TxnId};
 use bytes::Bytes;
 use datum::Batch;
 use hybrid_clock::ClockId;
@@ -402,8 +402,8 @@ pub struct GcRequest {
 pub struct SplitRequest {
     /// The first key of the right-hand range.
     pub at: Key,
-    /// The id of the right-hand range. No range may have used it before.
-    pub child: RangeId,
+    /// The Raft group that the right-hand range founds. No range may have used its number before.
+    pub child: GroupId,
 }
 
 /// Divides a Raft group. Does nothing unless the group has all these keys, and keeps its first one (RG1).
@@ -412,7 +412,7 @@ pub struct LeaveRequest {
     /// The keys of the new group. A range is cut where one of these spans begins or ends inside of it.
     pub spans: Vec<Span>,
     /// The first of two ids for each span, which no range has used before. The new group gets this one.
-    pub child: RangeId,
+    pub child: GroupId,
 }
 
 /// Requests a read lease.

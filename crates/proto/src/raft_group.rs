@@ -2,11 +2,11 @@
 //!
 //! A [`RangeDescriptor`] describes one range, and its `id`, replicas and generation are those of the range's Raft group.
 //! So the descriptors of a group differ only in their `span`. Each of them lists all ranges of the group. Replicas store
-//! that of the *home range*, whose id is that of the group. The other ranges are *guests*.
+//! that of the *home range*, whose id has the number of the group. The other ranges are *guests*.
 
 use std::sync::Arc;
 
-use base::{Key, RangeId, Span};
+use base::{GroupId, Key, RangeId, Span};
 use serde::{Deserialize, Serialize};
 
 use crate::records::RangeDescriptor;
@@ -69,22 +69,23 @@ impl RangeDescriptor {
     /// The id of this range, as users see it.
     pub fn range_id(&self) -> RangeId {
         let own = self.raft_group.as_ref().and_then(|group| group.first(|span| span.end <= self.span.start));
-        own.map_or(self.id, |range| range.id)
+        own.map_or(self.id.home_range(), |range| range.id)
     }
 
     /// Whether this range is no guest.
     pub fn is_home(&self) -> bool {
-        self.range_id() == self.id
+        self.range_id() == self.id.home_range()
     }
 
     /// The keys of the home range.
     pub fn home(&self) -> &Span {
-        self.listed().iter().find(|range| range.id == self.id).map_or(&self.span, |range| &range.span)
+        let home = self.id.home_range();
+        self.listed().iter().find(|range| range.id == home).map_or(&self.span, |range| &range.span)
     }
 
     /// The keys of each guest, in key order.
     pub fn guests(&self) -> impl Iterator<Item = &Span> {
-        self.listed().iter().filter(|range| range.id != self.id).map(|range| &range.span)
+        self.listed().iter().filter(|range| range.id != self.id.home_range()).map(|range| &range.span)
     }
 
     /// The descriptor of each range, in key order.
@@ -201,18 +202,18 @@ impl RangeDescriptor {
 
     /// The rest of the group, and the new group `child` with these keys. The further ranges that the cuts make get the ids
     /// after `child`. `None` unless the group [can lose](Self::can_lose) these keys.
-    pub fn divided(&self, keys: &SpanSet, child: RangeId) -> Option<(RangeDescriptor, RangeDescriptor)> {
+    pub fn divided(&self, keys: &SpanSet, child: GroupId) -> Option<(RangeDescriptor, RangeDescriptor)> {
         let first = &keys.spans().first()?.start;
         if !self.can_lose(keys) {
             return None;
         }
-        let (mut sides, mut last_id) = ([Vec::new(), Vec::new()], child);
+        let (mut sides, mut last_id) = ([Vec::new(), Vec::new()], child.home_range());
         for range in self.to_list() {
             let own = SpanSet::from(range.span.clone());
             for (side, parts) in sides.iter_mut().zip([own.without(keys), own.shared_with(keys)]) {
                 for span in parts.into_spans() {
                     let id = if span.start == *first {
-                        child
+                        child.home_range()
                     } else if span.start == range.span.start {
                         range.id
                     } else {
@@ -235,18 +236,19 @@ impl RangeDescriptor {
             range.span.end = range.span.end.clone().min(keys.spans()[at].end.clone());
             true
         });
-        ranges.iter().any(|range| range.id == self.id).then(|| self.with_ranges(ranges))
+        ranges.iter().any(|range| range.id == self.id.home_range()).then(|| self.with_ranges(ranges))
     }
 
     fn to_list(&self) -> Vec<GroupedRange> {
         match &self.raft_group {
             Some(group) => group.ranges.clone(),
-            None => vec![GroupedRange { id: self.id, span: self.span.clone() }],
+            None => vec![GroupedRange { id: self.id.home_range(), span: self.span.clone() }],
         }
     }
 
     fn with_ranges(&self, ranges: Vec<GroupedRange>) -> RangeDescriptor {
-        let home = ranges.iter().find(|range| range.id == self.id).map_or(&self.span, |range| &range.span);
+        let home_id = self.id.home_range();
+        let home = ranges.iter().find(|range| range.id == home_id).map_or(&self.span, |range| &range.span);
         let alone = self.of(home);
         RangeDescriptor { raft_group: (ranges.len() > 1).then(|| RaftGroup::new(ranges)), ..alone }
     }
@@ -267,7 +269,7 @@ mod tests {
     }
 
     fn range(id: u64, letters: &[u8; 2]) -> RangeDescriptor {
-        let (id, span) = (RangeId(id), span(letters));
+        let (id, span) = (GroupId(id), span(letters));
         RangeDescriptor { id, span, replicas: Vec::new(), generation: 3, raft_group: None }
     }
 
@@ -297,7 +299,7 @@ mod tests {
     fn the_home_range_never_leaves() {
         let group = group();
         let rest = |spans: &[&[u8; 2]]| {
-            group.divided(&spans.iter().copied().map(span).collect(), RangeId(20)).map(|(rest, _)| rest)
+            group.divided(&spans.iter().copied().map(span).collect(), GroupId(20)).map(|(rest, _)| rest)
         };
         assert_eq!([rest(&[b"mn"]), rest(&[b"bd"]), rest(&[])], [None, None, None]);
         assert_eq!(rest(&[b"np"]).unwrap().span, span(b"mn"));
@@ -309,7 +311,7 @@ mod tests {
     #[test]
     fn a_leave_cuts_ranges_and_gives_each_part_its_own_id() {
         let keys = [b"bc", b"no", b"pq"].into_iter().map(span).collect();
-        let (rest, child) = group().divided(&keys, RangeId(20)).unwrap();
+        let (rest, child) = group().divided(&keys, GroupId(20)).unwrap();
         let listed = |group: &RangeDescriptor| -> Vec<(u64, Span)> {
             group.each_range().map(|range| (range.range_id().0, range.span)).collect()
         };

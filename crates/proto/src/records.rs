@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, NodeId, ProcessId, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};
 
 use crate::raft_group::RaftGroup;
@@ -22,7 +22,7 @@ pub struct ReplicaDescriptor {
 #[serde(into = "SentDescriptor", try_from = "SentDescriptor")]
 pub struct RangeDescriptor {
     /// The id of its Raft group. It is never reused.
-    pub id: RangeId,
+    pub id: GroupId,
     /// Its keys. [`RangeDescriptor::spans`] has those of its Raft group.
     pub span: Span,
     /// Its replicas.

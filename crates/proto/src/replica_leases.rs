@@ -1,7 +1,7 @@
 //! The messages of replica leases, under which a follower in another region serves reads of the present.
 //! docs/internals/replica-leases.md has the protocol. All of this needs cluster version 7.
 
-use base::{Key, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};
 
 use crate::kv::{ReadOptions, Request};
@@ -30,7 +30,7 @@ pub struct LeaseGrant {
 }
 
 /// The grants for one node.
-pub type LeaseGrants = Vec<(RangeId, LeaseGrant)>;
+pub type LeaseGrants = Vec<(GroupId, LeaseGrant)>;
 
 /// A command that is about to write leased keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

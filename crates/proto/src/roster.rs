@@ -1,7 +1,7 @@
 //! The messages of a roll call, by which an export learns which ranges it need not ask. docs/internals/export.md has
 //! the invariants NW1 to NW4. Since cluster version 7.
 
-use base::{NodeId, RangeId, Span, Timestamp};
+use base::{GroupId, NodeId, Span, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Asks a node what has changed in its roster.
@@ -30,7 +30,7 @@ pub struct RosterPage {
     /// The place after these entries. If it has another run than the call, all earlier entries are void.
     pub cursor: RosterCursor,
     /// The entries that have changed.
-    pub entries: Vec<(RangeId, RosterEntry)>,
+    pub entries: Vec<(GroupId, RosterEntry)>,
     /// Whether the caller now knows the whole roster. If not, the answer proves nothing.
     pub is_last: bool,
 }

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
 
-use base::{Key, NodeId, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, NodeId, RangeId, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};
 
 use crate::batch::{BatchRequest, BatchResponse};
@@ -132,16 +132,16 @@ pub trait Partition: Send + Sync + 'static {
 
 /// Sends a request to the replica of one range on one node, by a direct call or over the network.
 pub trait RangeSender: Send + Sync + 'static {
-    /// Sends to `node`'s replica of `range`.
+    /// Sends to `node`'s replica of `group`.
     fn send_to(
         &self,
         node: NodeId,
-        range: RangeId,
+        group: GroupId,
         request: Request,
     ) -> BoxFuture<'_, Result<Response, KvError>>;
 
     /// [`KvSender::try_get`] at this node's replica of a range.
-    fn try_get_here(&self, _range: RangeId, _key: &Key, _read: &ReadOptions) -> LocalRead {
+    fn try_get_here(&self, _group: GroupId, _key: &Key, _read: &ReadOptions) -> LocalRead {
         Err(WouldWait)
     }
 
@@ -150,7 +150,7 @@ pub trait RangeSender: Send + Sync + 'static {
     fn send_batches(
         &self,
         _node: NodeId,
-        _batches: Vec<(RangeId, BatchRequest)>,
+        _batches: Vec<(GroupId, BatchRequest)>,
     ) -> BoxFuture<'_, Vec<Result<BatchResponse, KvError>>> {
         Box::pin(std::future::ready(Vec::new()))
     }
@@ -242,7 +242,7 @@ pub struct RangeEvent {
     pub at: u64,
     /// The node that decided.
     pub node: NodeId,
-    /// The range.
+    /// The range. A change of a whole Raft group names its home range.
     pub range: RangeId,
     /// What changed, for people.
     pub change: String,

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use base::map::HashMap;
-use base::{RangeId, TxnId};
+use base::{GroupId, TxnId};
 use parking_lot::Mutex;
 use proto::KvError;
 use storage::overlay::Pending;
@@ -26,7 +26,7 @@ use crate::proposer::{Done, Effect, Fate, Proposer};
 
 /// The chain of one incarnation.
 pub(crate) struct Chain {
-    range: RangeId,
+    group: GroupId,
     engine: Arc<dyn Engine>,
     proposer: Arc<dyn Proposer>,
     in_flight: Arc<InFlight>,
@@ -81,14 +81,14 @@ pub(crate) struct Broken;
 
 impl Chain {
     pub(crate) fn new(
-        range: RangeId,
+        group: GroupId,
         engine: Arc<dyn Engine>,
         proposer: Arc<dyn Proposer>,
         in_flight: Arc<InFlight>,
         locks: Arc<LockTable>,
     ) -> Chain {
         let (order, state, changed) = Default::default();
-        Chain { range, engine, proposer, in_flight, locks, order, state, changed }
+        Chain { group, engine, proposer, in_flight, locks, order, state, changed }
     }
 
     /// `NotLeader` once the incarnation is over.
@@ -97,7 +97,7 @@ impl Chain {
     }
 
     pub(crate) fn not_leader(&self) -> KvError {
-        KvError::NotLeader { range: self.range, hint: self.proposer.leader_hint() }
+        KvError::NotLeader { range: self.group, hint: self.proposer.leader_hint() }
     }
 
     /// The applied state with the effects in flight over it; `None` while the chain is broken. Call it with the
@@ -114,7 +114,7 @@ impl Chain {
             (state.pending.clone(), state.epoch)
         };
         // The engine comes second. An effect that is applied in between is then in both, and none is missing.
-        let base = self.engine.snapshot().map_err(|e| e.into_kv(self.range))?;
+        let base = self.engine.snapshot().map_err(|e| e.into_kv(self.group))?;
         let snapshot = if planted::on(Bug::IgnoreOverlay) { base } else { pending.over(base) };
         Ok(Some(View { snapshot, epoch }))
     }

@@ -10,7 +10,7 @@ use std::cell::RefCell;
 use std::pin::pin;
 use std::sync::Arc;
 
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 use bytes::Bytes;
 use proto::wire::Durable as _;
 use proto::{GetRequest, KvError, RangeDescriptor, Request, Response};
@@ -32,20 +32,20 @@ use crate::state::Thresholds;
 /// - `BelowGcThreshold`.
 /// - `Intents` that may have been committed at or below the timestamp, as at the leaseholder.
 pub async fn read_closed(
-    range: RangeId,
+    group: GroupId,
     data: &dyn Engine,
     settings: &Settings,
     decided: &Arc<Decided>,
     request: Request,
 ) -> Result<Response, KvError> {
-    let AppliedState { served_span, thresholds, reader } = AppliedState::load(range, data, decided)?;
+    let AppliedState { served_span, thresholds, reader } = AppliedState::load(group, data, decided)?;
     match request {
         Request::Get(GetRequest { keys, read }) => {
             if !served_span.covers(&keys, []) {
                 return Err(served_span.changed());
             }
             thresholds.check_gc(|| Span::point(keys.first().cloned().unwrap_or_default()), read.read_ts)?;
-            get::answer_passing(reader, &keys, &read, &read_at(&read), settings, range)
+            get::answer_passing(reader, &keys, &read, &read_at(&read), settings, group)
                 .await
                 .map(Response::Get)
         }
@@ -56,7 +56,7 @@ pub async fn read_closed(
             thresholds.check_gc(|| request.span.clone(), request.read.read_ts)?;
             let at = read_at(&request.read);
             let source = scan::Source { reader, leaseholder: None };
-            let scanning = pin!(scan::answer(data, source, &request, at, settings, range));
+            let scanning = pin!(scan::answer(data, source, &request, at, settings, group));
             Ok(Response::Scan(settings.admission.paced(scanning).await?.0))
         }
         Request::Batch(request) => {
@@ -65,20 +65,20 @@ pub async fn read_closed(
             }
             let first = || Span::point(request.first_key().cloned().unwrap_or_default());
             thresholds.check_gc(first, request.read.read_ts)?;
-            let reading = Box::pin(scan::batch::answer_closed(reader, request, settings, range));
+            let reading = Box::pin(scan::batch::answer_closed(reader, request, settings, group));
             Ok(settings.admission.paced(pin!(reading)).await)
         }
         Request::Export(request) => {
             let request = export::within(request, &served_span)?;
             thresholds.check_gc(|| request.span(), request.after)?;
-            export::answer(reader, None, request, None, settings, range).await
+            export::answer(reader, None, request, None, settings, group).await
         }
         Request::ExportShards(request, filter) => {
             let request = export::within(request, &served_span)?;
             thresholds.check_gc(|| request.span(), request.after)?;
-            export::answer(reader, None, request, Some(&filter), settings, range).await
+            export::answer(reader, None, request, Some(&filter), settings, group).await
         }
-        _ => Err(KvError::NotLeader { range, hint: None }),
+        _ => Err(KvError::NotLeader { range: group, hint: None }),
     }
 }
 
@@ -91,19 +91,19 @@ pub(crate) struct AppliedState {
 
 impl AppliedState {
     pub(crate) fn load(
-        range: RangeId,
+        group: GroupId,
         data: &dyn Engine,
         decided: &Arc<Decided>,
     ) -> Result<AppliedState, KvError> {
-        let failed = |e: storage::Error| e.into_kv(range);
+        let failed = |e: storage::Error| e.into_kv(group);
         let snapshot = data.snapshot().map_err(failed)?;
         // The descriptor must be from the same moment as the data.
         let descriptor =
-            snapshot.get(Space::Local, &range_state_key(range, RangeState::Descriptor)).map_err(failed)?;
+            snapshot.get(Space::Local, &range_state_key(group, RangeState::Descriptor)).map_err(failed)?;
         let descriptor = descriptor.ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         let descriptor = decode(descriptor)?;
         if snapshot
-            .get(Space::Local, &range_state_key(range, RangeState::Replication))
+            .get(Space::Local, &range_state_key(group, RangeState::Replication))
             .map_err(failed)?
             .is_some()
         {
@@ -111,7 +111,7 @@ impl AppliedState {
             return Err(KvError::RangeChanged { newer: Vec::new() });
         }
         let served_span = ServedSpan::new(descriptor);
-        let thresholds = Thresholds::load(|key| snapshot.get(Space::Local, key), range).map_err(failed)?;
+        let thresholds = Thresholds::load(|key| snapshot.get(Space::Local, key), group).map_err(failed)?;
         let reader = Reader::new(snapshot).with_decided(decided.clone());
         Ok(AppliedState { served_span, thresholds, reader })
     }
@@ -145,7 +145,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_snapshot_that_is_still_being_written_down_is_not_read() {
-        let (range, engine) = (RangeId(1), MemEngine::new());
+        let (range, engine) = (GroupId(1), MemEngine::new());
         let read = async || {
             let read = ReadOptions {
                 txn: None,

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use base::encoding::{put_u64, take_u64};
 use base::version::Version;
-use base::{Key, RangeId, Span, Timestamp};
+use base::{GroupId, Key, Span, Timestamp};
 use proto::RangeDescriptor;
 use storage::keys::{RangeState, Suffix, range_state_key, split_mvcc};
 use storage::mvcc::{Garbage, decode_version};
@@ -51,13 +51,13 @@ pub(crate) struct GarbageRecord {
 
 impl GarbageRecord {
     /// The record of a range. One that cannot be decoded only costs a pass.
-    pub(crate) fn load(reader: &Reader, range: RangeId) -> storage::Result<Option<GarbageRecord>> {
-        let stored = reader.snapshot().get(Space::Local, &range_state_key(range, RangeState::Garbage))?;
+    pub(crate) fn load(reader: &Reader, group: GroupId) -> storage::Result<Option<GarbageRecord>> {
+        let stored = reader.snapshot().get(Space::Local, &range_state_key(group, RangeState::Garbage))?;
         Ok(stored.and_then(|bytes| GarbageRecord::decode(&bytes)))
     }
 
-    fn put(&self, batch: &mut WriteBatch, range: RangeId) {
-        batch.put(Space::Local, &range_state_key(range, RangeState::Garbage), &self.encode());
+    fn put(&self, batch: &mut WriteBatch, group: GroupId) {
+        batch.put(Space::Local, &range_state_key(group, RangeState::Garbage), &self.encode());
     }
 
     fn encode(&self) -> Vec<u8> {

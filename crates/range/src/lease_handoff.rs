@@ -17,7 +17,7 @@
 use std::sync::{Arc, Weak};
 
 use base::map::HashMap;
-use base::{Key, RangeId, Timestamp, TxnId};
+use base::{GroupId, Key, Timestamp, TxnId};
 use parking_lot::Mutex;
 use proto::wire::replication::{HeldLock, TransferState};
 use proto::{Grant, TxnRef};
@@ -30,8 +30,8 @@ pub(crate) type Locks = Vec<(Key, Vec<(TxnRef, Grant)>)>;
 /// What one leaseholder passes on to the next.
 #[derive(Debug)]
 pub struct HandoffState {
-    /// `None` if it comes from an earlier leaseholder of the same range.
-    parent: Option<RangeId>,
+    /// `None` if it comes from an earlier leaseholder of the same Raft group.
+    parent: Option<GroupId>,
     mark: Timestamp,
     locks: Locks,
     packed: Vec<PackedLocks>,
@@ -39,7 +39,7 @@ pub struct HandoffState {
 
 impl HandoffState {
     pub(crate) fn new(
-        parent: RangeId,
+        parent: GroupId,
         mark: Timestamp,
         locks: Locks,
         packed: Vec<PackedLocks>,
@@ -68,9 +68,9 @@ pub struct HandoffStates {
 
 #[derive(Default)]
 struct Inner {
-    states: HashMap<RangeId, HandoffState>,
-    /// The lock table of each range's latest incarnation here.
-    tables: HashMap<RangeId, Weak<LockTable>>,
+    states: HashMap<GroupId, HandoffState>,
+    /// The lock table of each Raft group's latest incarnation here.
+    tables: HashMap<GroupId, Weak<LockTable>>,
 }
 
 impl HandoffStates {
@@ -80,40 +80,40 @@ impl HandoffStates {
     }
 
     /// An incarnation begins, with the hand-off state that it has received, if any.
-    pub(crate) fn begin(&self, range: RangeId, table: &Arc<LockTable>, handoff: Option<HandoffState>) {
+    pub(crate) fn begin(&self, group: GroupId, table: &Arc<LockTable>, handoff: Option<HandoffState>) {
         if let Some(handoff) = handoff {
             table.take_over(handoff.parent, handoff.locks, handoff.packed);
         }
         let mut inner = self.inner.lock();
         inner.tables.retain(|_, table| table.strong_count() > 0);
-        inner.tables.insert(range, Arc::downgrade(table));
+        inner.tables.insert(group, Arc::downgrade(table));
     }
 
-    pub(crate) fn put(&self, child: RangeId, handoff: HandoffState) {
+    pub(crate) fn put(&self, child: GroupId, handoff: HandoffState) {
         self.inner.lock().states.insert(child, handoff);
     }
 
     /// Takes the state that the parent has passed on to a new range. The caller gives it to
     /// [`crate::Leaseholder::new`]. If another node has led the range before, the caller drops it.
-    pub fn take(&self, range: RangeId) -> Option<HandoffState> {
-        self.inner.lock().states.remove(&range)
+    pub fn take(&self, group: GroupId) -> Option<HandoffState> {
+        self.inner.lock().states.remove(&group)
     }
 
     /// The parent of a new range whose hand-off state was not taken yet.
-    pub fn parent(&self, range: RangeId) -> Option<RangeId> {
-        self.inner.lock().states.get(&range).and_then(|handoff| handoff.parent)
+    pub fn parent(&self, group: GroupId) -> Option<GroupId> {
+        self.inner.lock().states.get(&group).and_then(|handoff| handoff.parent)
     }
 
-    /// A transaction has released its locks in a range that `range` was split off from, or that was split off from
-    /// `range`.
-    pub(crate) fn release(&self, range: RangeId, txn: TxnId) {
+    /// A transaction has released its locks in a Raft group that `group` was split off from, or that was split off from
+    /// `group`.
+    pub(crate) fn release(&self, group: GroupId, txn: TxnId) {
         let table = {
             let mut inner = self.inner.lock();
-            if let Some(handoff) = inner.states.get_mut(&range) {
+            if let Some(handoff) = inner.states.get_mut(&group) {
                 handoff.locks.iter_mut().for_each(|(_, held)| held.retain(|(owner, _)| owner.id != txn));
                 handoff.packed.retain(|locks| locks.txn.id != txn);
             }
-            inner.tables.get(&range).and_then(Weak::upgrade)
+            inner.tables.get(&group).and_then(Weak::upgrade)
         };
         if let Some(table) = table {
             table.release_txn(txn);
@@ -121,17 +121,17 @@ impl HandoffStates {
     }
 
     /// As [`HandoffStates::release`], for a transaction that has passed its locks to a new id (K3b).
-    pub(crate) fn pass(&self, range: RangeId, from: TxnId, to: &TxnRef) {
+    pub(crate) fn pass(&self, group: GroupId, from: TxnId, to: &TxnRef) {
         let table = {
             let mut inner = self.inner.lock();
-            if let Some(handoff) = inner.states.get_mut(&range) {
+            if let Some(handoff) = inner.states.get_mut(&group) {
                 let queued = handoff.locks.iter_mut().flat_map(|(_, held)| held).map(|(owner, _)| owner);
                 let packed = handoff.packed.iter_mut().map(|locks| &mut locks.txn);
                 for owner in queued.chain(packed).filter(|owner| owner.id == from) {
                     owner.clone_from(to);
                 }
             }
-            inner.tables.get(&range).and_then(Weak::upgrade)
+            inner.tables.get(&group).and_then(Weak::upgrade)
         };
         if let Some(table) = table {
             table.pass(from, to);

@@ -1,4 +1,4 @@
-//! [`Leaseholder`]: one incarnation of one range.
+//! [`Leaseholder`]: one incarnation of the leader of a Raft group. It serves all ranges of the group.
 //!
 //! *Operations*: [`Leaseholder::execute`] a request; [`Leaseholder::close`] when the incarnation ends.
 //! *Guarantees*: T1, T2, T4, T5, T5a, T8, T9, T10 of docs/internals/transactions.md, and the evaluator's half of T6 and T7.
@@ -12,7 +12,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use base::{Key, RangeId, Span, Timestamp};
+use base::{GroupId, Key, Span, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::{Mutex, RwLock};
 use proto::wire::replication::HeldLock;
@@ -46,7 +46,7 @@ use crate::watches::Watches;
 
 /// The parts of an incarnation.
 pub struct Parts {
-    /// The range.
+    /// That of the group's home range.
     pub descriptor: RangeDescriptor,
     /// The data engine. Everything that earlier incarnations have applied is in it.
     pub engine: Arc<dyn Engine>,
@@ -54,11 +54,11 @@ pub struct Parts {
     pub clock: Clock,
     /// Proposes effects, and knows the lease. Made for this incarnation.
     pub proposer: Arc<dyn Proposer>,
-    /// Shared by all ranges of the node.
+    /// Shared by all Raft groups of the node.
     pub waits: Arc<WaitGraph>,
-    /// Shared by all ranges of the node: the state that they pass on to ranges that are split off.
+    /// Shared by all Raft groups of the node: the state that they pass on to groups that are split off.
     pub handoffs: Arc<HandoffStates>,
-    /// Shared by all ranges of the node: decided transactions. What one range learns, all know.
+    /// Shared by all Raft groups of the node: decided transactions. What one group learns, all know.
     pub decided: Arc<Decided>,
     /// The state from the last leaseholder, if any. Its [`HandoffState::mark`] is then the low-water mark.
     pub handoff: Option<HandoffState>,
@@ -69,12 +69,13 @@ pub struct Parts {
     pub low_water_mark: Timestamp,
 }
 
-/// One incarnation of one range: evaluates requests. Cheap to clone; all clones are the same incarnation.
+/// One incarnation of the leader of a Raft group: evaluates the requests to all its ranges. Cheap to clone; all clones
+/// are the same incarnation.
 #[derive(Clone)]
 pub struct Leaseholder(pub(crate) Arc<Core>);
 
 pub(crate) struct Core {
-    pub id: RangeId,
+    pub id: GroupId,
     pub served_span: RwLock<ServedSpan>,
     pub engine: Arc<dyn Engine>,
     pub clock: Clock,
@@ -99,7 +100,7 @@ pub(crate) struct Core {
     pub watches: Watches,
     /// Where exports need to look.
     pub changed_keys: ChangedKeys,
-    /// Whether the roster says that this range is idle.
+    /// Whether the roster says that this group is idle.
     pub reporting: Mutex<Reporting>,
     /// Whether garbage collection is worth a pass.
     pub garbage: Mutex<GarbageTracker>,
@@ -109,7 +110,7 @@ pub(crate) struct Core {
 const TRANSFER_LOCKS_MAX: usize = 10_000;
 
 impl Leaseholder {
-    /// Begins an incarnation. Reads the range's thresholds from the engine.
+    /// Begins an incarnation. Reads the group's thresholds from the engine.
     ///
     /// # Errors
     /// If they cannot be read.
@@ -166,8 +167,8 @@ impl Leaseholder {
         Ok(Leaseholder(core))
     }
 
-    /// The id of the range.
-    pub fn id(&self) -> RangeId {
+    /// The id of its Raft group.
+    pub fn id(&self) -> GroupId {
         self.0.id
     }
 
@@ -176,7 +177,7 @@ impl Leaseholder {
         self.0.served_span.read().descriptor.clone()
     }
 
-    /// The attempt to merge for which the range is frozen.
+    /// The attempt to merge for which the group is frozen.
     pub fn frozen(&self) -> Option<Merge> {
         self.0.served_span.read().frozen.as_deref().cloned()
     }
@@ -187,7 +188,7 @@ impl Leaseholder {
         self.0.served_span.write().descriptor = Arc::new(descriptor);
     }
 
-    /// The replicas of the range have changed. Its span changes only by splits and merges, so it is not taken from here.
+    /// The replicas of the group have changed. Its keys change only by its own commands, so they are not taken from here.
     pub fn set_replicas(&self, descriptor: &RangeDescriptor) {
         let mut served_span = self.0.served_span.write();
         let now = Arc::make_mut(&mut served_span.descriptor);
@@ -195,18 +196,18 @@ impl Leaseholder {
         now.generation = now.generation.max(descriptor.generation);
     }
 
-    /// The range has no version above this timestamp, so exports from there on need no scan (B4). Call it before the first
+    /// The group has no version above this timestamp, so exports from there on need no scan (B4). Call it before the first
     /// request.
     pub fn set_unwritten_since(&self, bound: Timestamp) {
         self.0.changed_keys.begin_earlier(bound);
     }
 
-    /// Withdraws the report that the range is idle. Call it when [`Proposer::term_and_voters`] has changed (NW1).
+    /// Withdraws the report that the group is idle. Call it when [`Proposer::term_and_voters`] has changed (NW1).
     pub fn withdraw_idle_report(&self) {
         self.0.withdraw_report();
     }
 
-    /// Executes the request. Its keys must lie in this range.
+    /// Executes the request. Its keys must lie in ranges of this group (RG6).
     ///
     /// # Errors
     /// Any [`KvError`]. After `RangeChanged`, `NotLeader` and `Unavailable` the request has had no effect, and will
@@ -326,7 +327,7 @@ impl Leaseholder {
     /// below it has been applied here.
     ///
     /// # Errors
-    /// `Unavailable` if the lease does not cover the timestamp or the range is frozen, `NotLeader` if the incarnation is over.
+    /// `Unavailable` if the lease does not cover the timestamp or the group is frozen, `NotLeader` if the incarnation is over.
     pub async fn close_timestamp(&self, closed_ts: Timestamp) -> Result<(), KvError> {
         let core = &self.0;
         core.chain.check()?;
@@ -341,7 +342,7 @@ impl Leaseholder {
         core.chain.check()
     }
 
-    /// What is known about the garbage of the range.
+    /// What is known about the garbage of the group.
     pub fn garbage(&self) -> GarbageStatus {
         let descriptor = self.descriptor();
         self.0.garbage.lock().status(descriptor)
@@ -382,7 +383,7 @@ impl Core {
         self.clock.update(seen).map_err(|e| self.unavailable(e))
     }
 
-    /// `RangeChanged` unless all these keys and spans lie in the range.
+    /// `RangeChanged` unless all these keys and spans lie in ranges of the group.
     pub(crate) fn check_span<'a>(
         &self,
         keys: impl IntoIterator<Item = &'a Key>,

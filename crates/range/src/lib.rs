@@ -10,7 +10,7 @@
 //!                 ◄── Response ── applied ┘
 //! ```
 //!
-//! One [`Leaseholder`] is one incarnation of one range. It keeps in memory what ends with it: timestamp cache,
+//! One [`Leaseholder`] is one incarnation of a Raft group's leader, for all its ranges. It keeps in memory what ends with it: timestamp cache,
 //! latches, locks, commands in flight. What must survive becomes an [`Effect`] and goes to a [`Proposer`]. Crate
 //! `replica` implements that with Raft, and [`LocalKv`] without.
 //!

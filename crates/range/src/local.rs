@@ -16,7 +16,7 @@ mod log;
 use std::sync::{Arc, Weak};
 
 use base::map::HashMap;
-use base::{Key, RangeId, Span, Timestamp};
+use base::{GroupId, Key, Span, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::RwLock;
 use proto::wire::Durable as _;
@@ -94,7 +94,7 @@ impl LocalKv {
         let slots = (1..).zip(starts.zip(ends)).map(|(id, (start, end))| {
             let span = Span::new(start, end);
             let descriptor = RangeDescriptor {
-                id: RangeId(id),
+                id: GroupId(id),
                 span,
                 replicas: Vec::new(),
                 generation: 1,
@@ -337,7 +337,7 @@ impl RangeAdmin for LocalKv {
     fn sizes<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, Result<SpanSizes, KvError>> {
         Box::pin(async move {
             let bytes = spans.iter().map(|span| storage::size::uncompressed(&*self.0.engine, span));
-            let bytes = bytes.collect::<storage::Result<_>>().map_err(|e| e.into_kv(RangeId(0)))?;
+            let bytes = bytes.collect::<storage::Result<_>>().map_err(|e| e.into_kv(GroupId(0)))?;
             Ok(SpanSizes { bytes, is_complete: true })
         })
     }
@@ -375,8 +375,8 @@ impl World {
     }
 
     /// The stored descriptor of a range, if it was ever split.
-    fn applied(&self, range: RangeId) -> Option<RangeDescriptor> {
-        let key = range_state_key(range, RangeState::Descriptor);
+    fn applied(&self, group: GroupId) -> Option<RangeDescriptor> {
+        let key = range_state_key(group, RangeState::Descriptor);
         let bytes = self.engine.get(Space::Local, &key).expect("an engine in memory can be read")?;
         Some(RangeDescriptor::decode(&bytes).expect("it was encoded here"))
     }
@@ -426,8 +426,8 @@ fn position(slots: &[Arc<Slot>], key: &Key) -> usize {
 }
 
 /// An id that no range here uses.
-fn next_id(slots: &[Arc<Slot>]) -> RangeId {
-    RangeId(slots.iter().map(|slot| slot.range.id().0).max().unwrap_or(0) + 1)
+fn next_id(slots: &[Arc<Slot>]) -> GroupId {
+    GroupId(slots.iter().map(|slot| slot.range.id().0).max().unwrap_or(0) + 1)
 }
 
 fn write_split(engine: &dyn Engine, split: &Split) -> storage::Result<()> {
@@ -448,7 +448,7 @@ impl LocalKv {
     /// Groups the positions of keys by range: (a key of the range, positions).
     fn group(&self, keys: &[Key]) -> ByRange<Vec<usize>> {
         let mut groups: ByRange<Vec<usize>> = Vec::new();
-        let mut at: HashMap<RangeId, usize> = HashMap::default();
+        let mut at: HashMap<GroupId, usize> = HashMap::default();
         for (i, key) in keys.iter().enumerate() {
             let range = self.0.slot(key).range.id();
             let group = *at.entry(range).or_insert_with(|| {

@@ -30,7 +30,7 @@ use std::time::Duration;
 use base::map::{HashMap, HashSet};
 use base::memory::Account;
 use base::trace::{self, Kind};
-use base::{Key, RangeId, Span, TxnId};
+use base::{GroupId, Key, Span, TxnId};
 use lock_waits::{Mailbox, Verdict};
 use parking_lot::Mutex;
 use proto::{Grant, KvError, LockStrength, LockWait, RowLockStatus, SpanSet, TxnRef};
@@ -70,7 +70,7 @@ pub(crate) fn conflicts(a: LockStrength, b: LockStrength) -> bool {
 
 /// The locks of an incarnation.
 pub(crate) struct LockTable {
-    range: RangeId,
+    group: GroupId,
     waits: Arc<WaitGraph>,
     handoffs: Arc<HandoffStates>,
     coordinators: Arc<dyn Coordinators>,
@@ -96,7 +96,7 @@ struct Inner {
     /// Transactions whose locks a split has put into several ranges, with the other ranges: the request that ends
     /// such a transaction may reach only one of them. (If another node leads the other range, the locks there are
     /// lost already. The entry may then stay until this incarnation ends.)
-    elsewhere: HashMap<TxnId, SmallVec<RangeId, 1>>,
+    elsewhere: HashMap<TxnId, SmallVec<GroupId, 1>>,
     packed: BTreeMap<TxnId, PackedLocks>,
     /// The number of locks in `queues`.
     held: usize,
@@ -139,17 +139,17 @@ impl Inner {
         }
     }
 
-    fn note_elsewhere(&mut self, txn: TxnId, range: RangeId) {
+    fn note_elsewhere(&mut self, txn: TxnId, group: GroupId) {
         let ranges = self.elsewhere.entry(txn).or_default();
-        if !ranges.contains(&range) {
-            ranges.push(range);
+        if !ranges.contains(&group) {
+            ranges.push(group);
         }
     }
 }
 
 impl LockTable {
     pub(crate) fn new(
-        range: RangeId,
+        group: GroupId,
         waits: Arc<WaitGraph>,
         handoffs: Arc<HandoffStates>,
         settings: &Settings,
@@ -158,7 +158,7 @@ impl LockTable {
         let (keys, inner) = Default::default();
         let rmw_queue = RmwQueue::new(coordinators.clone());
         LockTable {
-            range,
+            group,
             waits,
             handoffs,
             coordinators,
@@ -423,7 +423,7 @@ impl LockTable {
     pub(crate) fn split_off(
         &self,
         keys: &SpanSet,
-        to: RangeId,
+        to: GroupId,
         changed: &KvError,
     ) -> (Locks, Vec<PackedLocks>) {
         keys.spans().iter().for_each(|span| self.rmw_queue.close_in(span));
@@ -482,7 +482,7 @@ impl LockTable {
     }
 
     /// Takes over locks that were held before: at an earlier leaseholder, or while these keys belonged to `parent`.
-    pub(crate) fn take_over(&self, parent: Option<RangeId>, locks: Locks, packed: Vec<PackedLocks>) {
+    pub(crate) fn take_over(&self, parent: Option<GroupId>, locks: Locks, packed: Vec<PackedLocks>) {
         let mut inner = self.inner.lock();
         for packed in packed {
             parent.into_iter().for_each(|parent| inner.note_elsewhere(packed.txn.id, parent));
@@ -563,7 +563,7 @@ impl LockTable {
     }
 
     fn ended(&self) -> KvError {
-        KvError::NotLeader { range: self.range, hint: None }
+        KvError::NotLeader { range: self.group, hint: None }
     }
 
     fn count(&self, inner: &Inner) {
@@ -744,8 +744,8 @@ impl LockTable {
                 logged = true;
                 let holders = inner.queues.get(&queued.key).into_iter().flat_map(|queue| &queue.holders);
                 let holders: Vec<&TxnRef> = holders.take(LOGGED_HOLDERS_MAX).map(|held| &held.txn).collect();
-                let (range, txn) = (self.range, queued.txn.id);
-                tracing::info!(%range, %txn, ?holders, "still waiting for a row lock");
+                let (group, txn) = (self.group, queued.txn.id);
+                tracing::info!(range = %group, %txn, ?holders, "still waiting for a row lock");
             }
             if tick < deadline {
                 continue;

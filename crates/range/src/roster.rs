@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use base::{RangeId, Timestamp};
+use base::{GroupId, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::Mutex;
 use proto::{IdleReport, RollCall, RosterCursor, RosterEntry, RosterPage};
@@ -33,15 +33,15 @@ pub struct Roster(Mutex<State>);
 #[derive(Default)]
 struct State {
     /// Each with the number of its last change. A removed replica leaves an empty entry, so that callers learn of it.
-    entries: BTreeMap<RangeId, (u64, RosterEntry)>,
-    by_change: BTreeMap<u64, RangeId>,
+    entries: BTreeMap<GroupId, (u64, RosterEntry)>,
+    by_change: BTreeMap<u64, GroupId>,
     last_change: u64,
     run: Option<Timestamp>,
     /// The highest `upto` of any roll call.
     read_mark: Timestamp,
     slowest: Option<Consumer>,
     /// The leaseholders without a report.
-    busy: BTreeMap<RangeId, Weak<Core>>,
+    busy: BTreeMap<GroupId, Weak<Core>>,
 }
 
 /// An export that has made a roll call.
@@ -68,10 +68,10 @@ pub(crate) struct Reporting {
 
 impl Roster {
     /// Notes the term of a replica. Call it before a vote of that term is stored (NW3). `None`: the replica is closed.
-    pub fn set_term(&self, range: RangeId, term: Option<u64>) {
+    pub fn set_term(&self, group: GroupId, term: Option<u64>) {
         let mut state = self.0.lock();
-        if state.entries.get(&range).and_then(|(_, entry)| entry.term) != term {
-            state.change(range).term = term;
+        if state.entries.get(&group).and_then(|(_, entry)| entry.term) != term {
+            state.change(group).term = term;
         }
     }
 
@@ -98,11 +98,11 @@ impl Roster {
 
 impl State {
     /// The entry of a range, which the next answers will contain.
-    fn change(&mut self, range: RangeId) -> &mut RosterEntry {
+    fn change(&mut self, group: GroupId) -> &mut RosterEntry {
         self.last_change += 1;
-        let (change, entry) = self.entries.entry(range).or_default();
+        let (change, entry) = self.entries.entry(group).or_default();
         self.by_change.remove(&std::mem::replace(change, self.last_change));
-        self.by_change.insert(self.last_change, range);
+        self.by_change.insert(self.last_change, group);
         entry
     }
 

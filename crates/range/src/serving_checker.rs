@@ -13,7 +13,7 @@
 
 use std::sync::Arc;
 
-use base::{RangeId, Timestamp, TxnId};
+use base::{GroupId, Timestamp, TxnId};
 
 use crate::chain::Chain;
 use crate::commands::Write;
@@ -30,17 +30,17 @@ mod history {
     use base::map::HashMap;
     use base::{Key, Span};
 
-    use super::{Arc, Chain, Extent, RangeId, Timestamp, TxnId};
+    use super::{Arc, Chain, Extent, GroupId, Timestamp, TxnId};
 
     /// Number of remembered reads of spans. A write below a read happens within seconds, if at all.
     const SPANS_MAX: usize = 2_000;
 
     #[derive(Default)]
     pub struct ServingHistory {
-        /// The leaseholders of each range in order, with the lowest timestamp that each has written at.
-        leaders: HashMap<RangeId, Vec<(Weak<Chain>, Timestamp)>>,
-        /// For each range, the highest timestamp that was served, and by whom.
-        highest: HashMap<RangeId, (Timestamp, Weak<Chain>)>,
+        /// The leaseholders of each Raft group in order, with the lowest timestamp that each has written at.
+        leaders: HashMap<GroupId, Vec<(Weak<Chain>, Timestamp)>>,
+        /// For each Raft group, the highest timestamp that was served, and by whom.
+        highest: HashMap<GroupId, (Timestamp, Weak<Chain>)>,
         points: HashMap<Key, Vec<(Timestamp, Option<TxnId>)>>,
         spans: VecDeque<(Span, Timestamp, Option<TxnId>)>,
         pub wrong: Option<String>,
@@ -58,8 +58,8 @@ mod history {
 
     impl ServingHistory {
         /// This leaseholder, and those after it.
-        pub fn leaders(&mut self, range: RangeId, chain: &Weak<Chain>) -> &mut [(Weak<Chain>, Timestamp)] {
-            let leaders = self.leaders.entry(range).or_default();
+        pub fn leaders(&mut self, group: GroupId, chain: &Weak<Chain>) -> &mut [(Weak<Chain>, Timestamp)] {
+            let leaders = self.leaders.entry(group).or_default();
             let place = leaders.iter().position(|(leader, _)| leader.ptr_eq(chain));
             let place = place.unwrap_or_else(|| {
                 leaders.push((chain.clone(), Timestamp::MAX));
@@ -68,39 +68,39 @@ mod history {
             &mut leaders[place..]
         }
 
-        pub fn serves(&mut self, range: RangeId, chain: &Arc<Chain>, read_ts: Timestamp) {
-            let highest = self.highest.entry(range).or_default();
+        pub fn serves(&mut self, group: GroupId, chain: &Arc<Chain>, read_ts: Timestamp) {
+            let highest = self.highest.entry(group).or_default();
             if read_ts > highest.0 {
                 *highest = (read_ts, Arc::downgrade(chain));
             }
-            self.covers(range, chain, read_ts);
+            self.covers(group, chain, read_ts);
         }
 
-        pub fn covers(&mut self, range: RangeId, chain: &Arc<Chain>, read_ts: Timestamp) {
-            let leaders = self.leaders(range, &Arc::downgrade(chain));
+        pub fn covers(&mut self, group: GroupId, chain: &Arc<Chain>, read_ts: Timestamp) {
+            let leaders = self.leaders(group, &Arc::downgrade(chain));
             if let Some((_, at)) = leaders[1..].iter().find(|(_, written)| *written <= read_ts) {
                 let wrong = format!(
-                    "{range} is read at {read_ts}, but a later leaseholder has written at {at} (T7a)"
+                    "{group} is read at {read_ts}, but a later leaseholder has written at {at} (T7a)"
                 );
                 self.wrong.get_or_insert(wrong);
             }
         }
 
-        pub fn grants(&mut self, range: RangeId, chain: &Arc<Chain>, now: Timestamp) {
-            let Some((served, by)) = self.highest.get(&range).filter(|(served, _)| *served >= now).cloned()
+        pub fn grants(&mut self, group: GroupId, chain: &Arc<Chain>, now: Timestamp) {
+            let Some((served, by)) = self.highest.get(&group).filter(|(served, _)| *served >= now).cloned()
             else {
                 return;
             };
-            if self.leaders(range, &Arc::downgrade(chain)).iter().all(|(leader, _)| !leader.ptr_eq(&by)) {
+            if self.leaders(group, &Arc::downgrade(chain)).iter().all(|(leader, _)| !leader.ptr_eq(&by)) {
                 let wrong = format!(
-                    "{range} grants a lock at {now}, but an earlier leaseholder served {served} (RC5)"
+                    "{group} grants a lock at {now}, but an earlier leaseholder served {served} (RC5)"
                 );
                 self.wrong.get_or_insert(wrong);
             }
         }
 
-        pub fn writes(&mut self, range: RangeId, chain: &Weak<Chain>, at: Timestamp) {
-            let lowest = &mut self.leaders(range, chain)[0].1;
+        pub fn writes(&mut self, group: GroupId, chain: &Weak<Chain>, at: Timestamp) {
+            let lowest = &mut self.leaders(group, chain)[0].1;
             *lowest = at.min(*lowest);
         }
 
@@ -171,23 +171,23 @@ pub fn take_forgotten_read() -> Option<String> {
 
 /// This incarnation grants a read lease. It does not count for RC5: a transfer of the leadership takes it back.
 #[inline]
-pub(crate) fn leases(_range: RangeId, _chain: &Arc<Chain>, _until: Timestamp) {
+pub(crate) fn leases(_group: GroupId, _chain: &Arc<Chain>, _until: Timestamp) {
     #[cfg(debug_assertions)]
-    history::with(|seen| seen.covers(_range, _chain, _until));
+    history::with(|seen| seen.covers(_group, _chain, _until));
 }
 
 /// This incarnation serves a read under its lease.
 #[inline]
-pub(crate) fn serves(_range: RangeId, _chain: &Arc<Chain>, _read_ts: Timestamp) {
+pub(crate) fn serves(_group: GroupId, _chain: &Arc<Chain>, _read_ts: Timestamp) {
     #[cfg(debug_assertions)]
-    history::with(|seen| seen.serves(_range, _chain, _read_ts));
+    history::with(|seen| seen.serves(_group, _chain, _read_ts));
 }
 
 /// This incarnation grants a lock while its clock shows `now`.
 #[inline]
-pub(crate) fn grants(_range: RangeId, _chain: &Arc<Chain>, _now: Timestamp) {
+pub(crate) fn grants(_group: GroupId, _chain: &Arc<Chain>, _now: Timestamp) {
     #[cfg(debug_assertions)]
-    history::with(|seen| seen.grants(_range, _chain, _now));
+    history::with(|seen| seen.grants(_group, _chain, _now));
 }
 
 /// Keys or spans were read.
@@ -204,11 +204,11 @@ type Applied = Box<dyn FnOnce() + Send>;
 #[cfg(debug_assertions)]
 pub(crate) fn accepts<W: Write>(core: &Core, command: &W, registered: &Command) -> Option<Applied> {
     let wanted = command.wanted_locks()?;
-    let (range, at) = (core.id, registered.bound());
+    let (group, at) = (core.id, registered.bound());
     let chain = Arc::downgrade(&core.chain);
     let read = history::with(|seen| {
         // Register it among the leaseholders now: the next one may serve before this write is applied.
-        seen.leaders(range, &chain);
+        seen.leaders(group, &chain);
         let mut keys = wanted.keys.iter().map(|(key, _)| *key);
         keys.find_map(|key| Some((key.clone(), seen.read_above(key, at, wanted.txn.id)?)))
     })?;
@@ -220,12 +220,12 @@ pub(crate) fn accepts<W: Write>(core: &Core, command: &W, registered: &Command) 
             let cached = core.ts_cache.floor(key.as_bytes(), Some(wanted.txn.id));
             let floor = cached.max(thresholds.closed).max(thresholds.gc);
             let read_ts = seen.read_above(key, floor.next(), wanted.txn.id)?;
-            Some(format!("{range} allows writes of {key} above {floor}, but it was read at {read_ts} (T7)"))
+            Some(format!("{group} allows writes of {key} above {floor}, but it was read at {read_ts} (T7)"))
         })
     })?;
     Some(Box::new(move || {
         history::with(|seen| {
-            seen.writes(range, &chain, at);
+            seen.writes(group, &chain, at);
             seen.wrong = seen.wrong.take().or(wrong);
             seen.forgotten_read = seen.forgotten_read.take().or(forgotten_read);
         });

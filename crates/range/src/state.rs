@@ -1,6 +1,6 @@
 //! What a range stores under range-local keys: its thresholds, and how far it is from a merge.
 
-use base::{RangeId, Span, Timestamp};
+use base::{GroupId, Span, Timestamp};
 use bytes::Bytes;
 use proto::wire::Durable as _;
 use proto::wire::replication::Split;
@@ -48,9 +48,9 @@ impl Thresholds {
     /// `get` reads the value of a range-local key.
     pub(crate) fn load(
         get: impl Fn(&[u8]) -> Result<Option<Bytes>, Error>,
-        range: RangeId,
+        group: GroupId,
     ) -> Result<Thresholds, Error> {
-        let read = |state| match get(&range_state_key(range, state))? {
+        let read = |state| match get(&range_state_key(group, state))? {
             Some(stored) => decode_threshold(&stored),
             None => Ok(Timestamp::ZERO),
         };
@@ -78,9 +78,9 @@ impl Thresholds {
 /// If it cannot be read.
 pub fn frozen_for(
     get: impl Fn(&[u8]) -> Result<Option<Bytes>, Error>,
-    range: RangeId,
+    group: GroupId,
 ) -> Result<Option<Merge>, Error> {
-    let stored = get(&range_state_key(range, RangeState::Frozen))?;
+    let stored = get(&range_state_key(group, RangeState::Frozen))?;
     Ok(stored.map(|bytes| Merge::decode(&bytes)).transpose()?)
 }
 
@@ -90,9 +90,9 @@ pub fn frozen_for(
 /// If it cannot be read.
 pub fn is_mergeable(
     get: impl Fn(&[u8]) -> Result<Option<Bytes>, Error>,
-    range: RangeId,
+    group: GroupId,
 ) -> Result<bool, Error> {
-    Ok(get(&range_state_key(range, RangeState::Mergeable))?.is_some())
+    Ok(get(&range_state_key(group, RangeState::Mergeable))?.is_some())
 }
 
 /// Adds both descriptors to the batch. The replica that applies a split writes them together with its effect.
@@ -102,8 +102,8 @@ pub fn put_split(batch: &mut WriteBatch, split: &Split) {
     }
 }
 
-pub(crate) fn put_threshold(batch: &mut WriteBatch, range: RangeId, state: RangeState, at: Timestamp) {
-    batch.put(Space::Local, &range_state_key(range, state), &encode_threshold(at));
+pub(crate) fn put_threshold(batch: &mut WriteBatch, group: GroupId, state: RangeState, at: Timestamp) {
+    batch.put(Space::Local, &range_state_key(group, state), &encode_threshold(at));
 }
 
 #[cfg(test)]

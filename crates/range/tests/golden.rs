@@ -422,7 +422,7 @@ fn request(name: &str, args: &mut Args<'_>) -> Result<Option<Request>> {
             Request::Gc(GcRequest { span: span(&args.one()?), threshold })
         }
         "cut" => {
-            let child = base::RangeId(args.required("child")?);
+            let child = base::GroupId(args.required("child")?);
             Request::Split(SplitRequest { at: key(&args.one()?), child })
         }
         "clear" => {

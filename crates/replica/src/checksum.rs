@@ -151,12 +151,12 @@ fn add(hasher: &mut SipHasher13, part: u8, key: &[u8], value: &[u8]) {
 
 #[cfg(test)]
 mod tests {
-    use base::{RangeId, Span, Timestamp, TxnId};
+    use base::{GroupId, Span, Timestamp, TxnId};
     use storage::{Engine, MemEngine, Space, WriteBatch};
 
     use super::*;
 
-    const RANGE: RangeId = RangeId(7);
+    const RANGE: GroupId = GroupId(7);
 
     fn write(data: &MemEngine, space: Space, key: &[u8], value: &[u8]) {
         let mut batch = WriteBatch::new();
@@ -210,7 +210,7 @@ mod tests {
             (Space::Mvcc, keys::intent_key(b"a"), false),
             (Space::Mvcc, keys::intent_key(b"y"), false),
             (Space::Local, state(RANGE, RangeState::Overtaken), false),
-            (Space::Local, state(RangeId(8), RangeState::GcThreshold), false),
+            (Space::Local, state(GroupId(8), RangeState::GcThreshold), false),
         ] {
             let data = filled();
             write(&data, space, &key, b"other");

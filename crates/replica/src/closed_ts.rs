@@ -8,7 +8,7 @@
 //! (T1), and it waits for the writes that it has accepted. So q stays closed under every later leader: the next leader
 //! writes above everything that this lease has covered (T7).
 
-use base::{RangeId, Timestamp};
+use base::{GroupId, Timestamp};
 use parking_lot::Mutex;
 use proto::wire::replication::LogId;
 use serde::{Deserialize, Serialize};
@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 /// What a leaseholder tells the other replicas of its range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Closed {
-    /// The range.
-    pub range: RangeId,
+    /// The Raft group.
+    pub range: GroupId,
     /// The log after `applied` writes no version at or below this.
     pub ts: Timestamp,
     /// A replica must have applied the log up to here before it serves reads at `ts`.
@@ -75,7 +75,7 @@ mod tests {
         let closed_ts = ClosedTs::default();
         let at = |index| Some(LogId { term: 3, index });
         let closed = |ts, index| Closed {
-            range: RangeId(1),
+            range: GroupId(1),
             ts: Timestamp::new(ts, 0),
             applied: LogId { term: 3, index },
         };

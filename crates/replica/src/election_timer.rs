@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -181,12 +181,12 @@ impl ElectionTimer {
     }
 
     /// How long this node waits before it stands, so that two candidates do not split the votes. `voters` are sorted.
-    pub(crate) fn election_delay(&self, range: RangeId, here: NodeId, voters: &[NodeId]) -> Duration {
+    pub(crate) fn election_delay(&self, group: GroupId, here: NodeId, voters: &[NodeId]) -> Duration {
         let leader = self.heard.lock().leader;
         let followers: Vec<NodeId> = voters.iter().copied().filter(|node| Some(*node) != leader).collect();
         let Some(place) = followers.iter().position(|node| *node == here) else { return STAGGER };
         // Each range of a lost leader prefers another node.
-        let first = (range.0 % followers.len() as u64) as usize;
+        let first = (group.0 % followers.len() as u64) as usize;
         STAGGER * ((place + followers.len() - first) % followers.len()) as u32
     }
 }
@@ -245,7 +245,7 @@ mod tests {
         let election_timer = ElectionTimer::new(L);
         let voters = [NodeId(1), NodeId(2), NodeId(3)];
         election_timer.heard(NodeId(2), false);
-        let turns = |range| voters.map(|node| election_timer.election_delay(RangeId(range), node, &voters));
+        let turns = |range| voters.map(|node| election_timer.election_delay(GroupId(range), node, &voters));
         assert_eq!(turns(4), [Duration::ZERO, STAGGER, STAGGER]);
         assert_eq!(turns(5), [STAGGER, STAGGER, Duration::ZERO]);
     }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use base::{Key, NodeId, RangeId, Span, Timestamp};
+use base::{GroupId, Key, NodeId, Span, Timestamp};
 use hybrid_clock::Clock;
 use proto::replica_leases::{LeaseAnswer, LeaseGrant};
 use proto::wire::replication::HeldLock;
@@ -116,24 +116,24 @@ pub trait Evaluators: Send + Sync + 'static {
     fn begin(&self, begin: Begin) -> Result<Arc<dyn Evaluator>, KvError>;
 
     /// What the parent's leaseholder on this node handed to this range at the split, if there was one. Returned once.
-    fn inherit(&self, _range: RangeId) -> Option<HandoffState> {
+    fn inherit(&self, _group: GroupId) -> Option<HandoffState> {
         None
     }
 
     /// Answers a read at a closed timestamp. The replica need not lead.
     fn read_closed<'a>(
         &'a self,
-        range: RangeId,
+        group: GroupId,
         _data: &'a dyn Engine,
         _request: Request,
     ) -> BoxFuture<'a, Result<Response, KvError>> {
-        Box::pin(async move { Err(KvError::NotLeader { range, hint: None }) })
+        Box::pin(async move { Err(KvError::NotLeader { range: group, hint: None }) })
     }
 
     /// See [`range::read_leased`].
     fn read_leased<'a>(
         &'a self,
-        _range: RangeId,
+        _group: GroupId,
         _data: &'a dyn Engine,
         _request: Request,
     ) -> BoxFuture<'a, Option<Result<Response, KvError>>> {
@@ -156,7 +156,7 @@ pub trait Evaluators: Send + Sync + 'static {
     }
 
     /// The range whose handoff to this one was not taken yet.
-    fn parent(&self, _range: RangeId) -> Option<RangeId> {
+    fn parent(&self, _group: GroupId) -> Option<GroupId> {
         None
     }
 }
@@ -201,26 +201,26 @@ impl Evaluators for Ranges {
         Ok(Arc::new(range.map_err(|e| e.into_kv(id))?))
     }
 
-    fn inherit(&self, range: RangeId) -> Option<HandoffState> {
-        self.handoffs.take(range)
+    fn inherit(&self, group: GroupId) -> Option<HandoffState> {
+        self.handoffs.take(group)
     }
 
     fn read_closed<'a>(
         &'a self,
-        range: RangeId,
+        group: GroupId,
         data: &'a dyn Engine,
         request: Request,
     ) -> BoxFuture<'a, Result<Response, KvError>> {
-        Box::pin(range::read_closed(range, data, &self.settings, &self.decided, request))
+        Box::pin(range::read_closed(group, data, &self.settings, &self.decided, request))
     }
 
     fn read_leased<'a>(
         &'a self,
-        range: RangeId,
+        group: GroupId,
         data: &'a dyn Engine,
         request: Request,
     ) -> BoxFuture<'a, Option<Result<Response, KvError>>> {
-        Box::pin(range::read_leased(range, data, &self.settings, &self.decided, request))
+        Box::pin(range::read_leased(group, data, &self.settings, &self.decided, request))
     }
 
     fn grants_due(&self) -> Arc<Notify> {
@@ -235,8 +235,8 @@ impl Evaluators for Ranges {
         Some(self.settings.roster.clone())
     }
 
-    fn parent(&self, range: RangeId) -> Option<RangeId> {
-        self.handoffs.parent(range)
+    fn parent(&self, group: GroupId) -> Option<GroupId> {
+        self.handoffs.parent(group)
     }
 }
 

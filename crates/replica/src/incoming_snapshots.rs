@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use base::RangeId;
+use base::GroupId;
 use parking_lot::Mutex;
 use proto::RangeDescriptor;
 
@@ -12,7 +12,7 @@ use proto::RangeDescriptor;
 pub(crate) struct IncomingSnapshots(Arc<Mutex<Vec<RangeDescriptor>>>);
 
 /// Reserves the keys of a snapshot until it is dropped.
-pub(crate) struct Claim(IncomingSnapshots, RangeId);
+pub(crate) struct Claim(IncomingSnapshots, GroupId);
 
 impl IncomingSnapshots {
     /// `None` if another snapshot has claimed some of the keys.
@@ -26,7 +26,7 @@ impl IncomingSnapshots {
     }
 
     /// The claimed ranges without this one.
-    pub(crate) fn others(&self, than: RangeId) -> Vec<RangeDescriptor> {
+    pub(crate) fn others(&self, than: GroupId) -> Vec<RangeDescriptor> {
         self.0.lock().iter().filter(|range| range.id != than).cloned().collect()
     }
 }

@@ -1,10 +1,10 @@
-//! One node's replicas. Each replica is a member of its range's Raft group. Where it leads, it evaluates requests and
+//! One node's replicas. Each replica is a member of one Raft group, with all its ranges. Where it leads, it evaluates requests and
 //! replicates their effects.
 //!
 //! ```text
 //!   Store ──► Replica ──► Incarnation ──► Evaluator (range::Leaseholder) ──► RaftProposer ──► raft::Group
 //!   all of    one copy    one period      evaluates requests                 the command      log, apply
-//!   a node    of a range  as leader                                          chain
+//!   a node    of a group  as leader                                          chain
 //!               │
 //!               └── Lease: how long it may serve
 //! ```

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, LocalRead, RangeLoad, ReadOptions, Request, Response};
 use serde::{Deserialize, Serialize};
@@ -55,8 +55,8 @@ pub struct RangeCpu {
 
 /// What a leaseholder knows of its range without reading the engine.
 pub struct Activity {
-    /// The range.
-    pub range: RangeId,
+    /// The Raft group.
+    pub group: GroupId,
     /// The last applied entry.
     pub applied: Option<u64>,
     /// Its requests.

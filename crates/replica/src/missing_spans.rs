@@ -9,7 +9,7 @@
 //! unknown range only if the keys of that range are missing here, and accepts a snapshot there only for missing keys.
 //! Otherwise a new range could overlap a replica that lags.
 
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 use proto::wire::Durable;
 use proto::{RangeDescriptor, SpanSet};
 use storage::keys::{self, RangeState};
@@ -49,19 +49,19 @@ pub(crate) fn with_skipped(data: &dyn Engine, range: &RangeDescriptor) -> Result
 /// Records that all keys are missing, so that the node accepts any range: it is new, or was replaced in a range.
 pub(crate) fn mark_all_missing(batch: &mut WriteBatch) {
     let all = SpanSet::new(vec![Span::all()]);
-    batch.put(Space::Local, &keys::range_state_key(RangeId(0), RangeState::Overtaken), &all.encode());
+    batch.put(Space::Local, &keys::range_state_key(GroupId(0), RangeState::Overtaken), &all.encode());
 }
 
 /// Whether [`mark_all_missing`] holds. Then a span is missing unless a replica has some of its keys.
 pub(crate) fn are_all_marked(data: &dyn Engine) -> bool {
-    matches!(data.get(Space::Local, &keys::range_state_key(RangeId(0), RangeState::Overtaken)), Ok(Some(_)))
+    matches!(data.get(Space::Local, &keys::range_state_key(GroupId(0), RangeState::Overtaken)), Ok(Some(_)))
 }
 
 /// The recorded spans without the keys of these ranges. `counts` selects records by the range that has lost the keys.
 pub(crate) fn missing(
     data: &dyn Engine,
     ranges: &[RangeDescriptor],
-    counts: impl Fn(RangeId) -> bool,
+    counts: impl Fn(GroupId) -> bool,
 ) -> Result<Vec<Span>, Error> {
     let (lower, upper) = keys::all_ranges_span();
     let mut cursor = data.snapshot()?.cursor(Space::Local, CursorOptions::within(lower, upper))?;
@@ -87,7 +87,7 @@ mod tests {
 
     fn range(id: u64, start: &'static str, end: &'static str) -> RangeDescriptor {
         let span = Span::new(Key::from(start.as_bytes()), Key::from(end.as_bytes()));
-        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1, raft_group: None }
+        RangeDescriptor { id: GroupId(id), span, replicas: Vec::new(), generation: 1, raft_group: None }
     }
 
     #[test]

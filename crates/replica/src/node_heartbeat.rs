@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 
-use base::RangeId;
+use base::GroupId;
 use serde::{Deserialize, Serialize};
 
 /// The heartbeats of many ranges, from the node that leads them.
@@ -23,7 +23,7 @@ pub struct NodeHeartbeat {
 /// The part of one range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RangeHeartbeat {
-    pub(crate) range: RangeId,
+    pub(crate) range: GroupId,
     /// The term of the leader.
     pub(crate) term: u64,
     /// The last index that the follower has acknowledged in this term. `None`: the leader does not know its log.
@@ -35,7 +35,7 @@ pub(crate) struct RangeHeartbeat {
 /// The answer to a [`NodeHeartbeat`]. Each range that it does not name has a promise.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeHeartbeatReply {
-    pub(crate) exceptions: BTreeMap<RangeId, Verdict>,
+    pub(crate) exceptions: BTreeMap<GroupId, Verdict>,
 }
 
 /// What a follower says to a [`RangeHeartbeat`].
@@ -59,13 +59,13 @@ mod tests {
 
     #[test]
     fn messages_of_version_7_keep_their_bytes() {
-        let known = RangeHeartbeat { range: RangeId(7), term: 3, acknowledged: Some(20), applied: 19 };
-        let unknown = RangeHeartbeat { range: RangeId(9), term: 5, acknowledged: None, applied: 0 };
+        let known = RangeHeartbeat { range: GroupId(7), term: 3, acknowledged: Some(20), applied: 19 };
+        let unknown = RangeHeartbeat { range: GroupId(9), term: 5, acknowledged: None, applied: 0 };
         let heartbeat = NodeHeartbeat { ranges: vec![known, unknown] };
         let bytes = [2_u8, 7, 3, 1, 20, 19, 9, 5, 0, 0];
         assert_eq!(encode(&heartbeat), bytes);
         assert_eq!(decode::<NodeHeartbeat>(&bytes).unwrap(), heartbeat);
-        let exceptions = [(RangeId(7), Verdict::Outdated), (RangeId(9), Verdict::Refused)].into();
+        let exceptions = [(GroupId(7), Verdict::Outdated), (GroupId(9), Verdict::Refused)].into();
         assert_eq!(encode(&NodeHeartbeatReply { exceptions }), [2_u8, 7, 1, 9, 2]);
     }
 

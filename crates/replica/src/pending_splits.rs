@@ -12,7 +12,7 @@ use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::RangeId;
+use base::GroupId;
 use parking_lot::Mutex;
 use proto::RangeDescriptor;
 use tokio::sync::{mpsc, watch};
@@ -24,7 +24,7 @@ pub(crate) const PERSIST_AFTER: Duration = Duration::from_secs(10);
 
 /// The new ranges of splits whose replicas the store has not opened yet.
 pub(crate) struct PendingSplits {
-    awaited: watch::Sender<BTreeMap<RangeId, RangeDescriptor>>,
+    awaited: watch::Sender<BTreeMap<GroupId, RangeDescriptor>>,
     queue: mpsc::UnboundedSender<Option<RangeDescriptor>>,
     /// Until the store takes it with [`PendingSplits::take`].
     receiver: Mutex<Option<OpenQueue>>,
@@ -108,9 +108,9 @@ impl PendingSplits {
     }
 
     /// The replica is open, or never will be.
-    pub(crate) fn opened(&self, range: RangeId) {
+    pub(crate) fn opened(&self, group: GroupId) {
         self.awaited.send_modify(|awaited| {
-            awaited.remove(&range);
+            awaited.remove(&group);
         });
     }
 
@@ -125,8 +125,8 @@ impl PendingSplits {
     }
 
     /// Whether the replica of this range is still to be opened.
-    pub(crate) fn awaits(&self, range: RangeId) -> bool {
-        self.awaited.borrow().contains_key(&range)
+    pub(crate) fn awaits(&self, group: GroupId) -> bool {
+        self.awaited.borrow().contains_key(&group)
     }
 
     /// Descriptors of ranges whose replicas are still to be opened.
@@ -135,15 +135,15 @@ impl PendingSplits {
     }
 
     /// Changes with every announced and every opened range.
-    pub(crate) fn watch(&self) -> watch::Receiver<BTreeMap<RangeId, RangeDescriptor>> {
+    pub(crate) fn watch(&self) -> watch::Receiver<BTreeMap<GroupId, RangeDescriptor>> {
         self.awaited.subscribe()
     }
 
     /// Waits until this range, or every range, is open.
-    pub(crate) async fn settled(&self, range: Option<RangeId>) {
+    pub(crate) async fn settled(&self, group: Option<GroupId>) {
         let mut awaited = self.awaited.subscribe();
-        let settled = awaited.wait_for(|awaited| match &range {
-            Some(range) => !awaited.contains_key(range),
+        let settled = awaited.wait_for(|awaited| match &group {
+            Some(group) => !awaited.contains_key(group),
             None => awaited.is_empty(),
         });
         // `self` holds the sender.

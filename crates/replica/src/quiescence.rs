@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use base::RangeId;
+use base::GroupId;
 
 use crate::election_timer::QUIESCENT_MAX;
 use crate::store::Shared;
@@ -142,20 +142,20 @@ impl Quiescence {
 /// little more than a few.
 #[derive(Default)]
 pub(crate) struct HeartbeatRotation {
-    last: Option<RangeId>,
+    last: Option<GroupId>,
 }
 
 impl HeartbeatRotation {
     /// Those of the sorted ranges `quiescent` that send heartbeats at this beat. There is about one beat a second.
     /// The node has `replicas` in all. The leaders of its other replicas send to it too, so it takes only its share.
-    pub(crate) fn next(&mut self, quiescent: &[RangeId], replicas: usize) -> Vec<RangeId> {
+    pub(crate) fn next(&mut self, quiescent: &[GroupId], replicas: usize) -> Vec<GroupId> {
         let all = quiescent.len();
         // Each range sends twice within the followers' timeout, because a beat may be late.
         let least = all.div_ceil(QUIESCENT_MAX.as_secs() as usize / 2);
         let share = (SENDERS_MAX * all).div_ceil(replicas.max(all).max(1));
         let count = all.div_ceil(QUIESCENT_BEATS).min(share.max(least));
         let first = quiescent.partition_point(|range| Some(*range) <= self.last);
-        let chosen: Vec<RangeId> = quiescent.iter().cycle().skip(first).take(count).copied().collect();
+        let chosen: Vec<GroupId> = quiescent.iter().cycle().skip(first).take(count).copied().collect();
         self.last = chosen.last().copied().or(self.last);
         chosen
     }
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn quiescent_ranges_send_heartbeats_in_rotation() {
-        let ranges = |n: u64| (1..=n).map(RangeId).collect::<Vec<_>>();
+        let ranges = |n: u64| (1..=n).map(GroupId).collect::<Vec<_>>();
         let mut rotation = HeartbeatRotation::default();
         assert_eq!(rotation.next(&[], 0), []);
         let few = ranges(7);

@@ -6,25 +6,25 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base::RangeId;
+use base::GroupId;
 use tokio::sync::watch;
 
 /// A lock for each range, held while its replica is opened, stopped or deleted.
 #[derive(Default)]
-pub(crate) struct RangeLocks(Arc<watch::Sender<BTreeSet<RangeId>>>);
+pub(crate) struct RangeLocks(Arc<watch::Sender<BTreeSet<GroupId>>>);
 
 /// The lock of one range, until this is dropped.
-pub(crate) struct RangeLock(Arc<watch::Sender<BTreeSet<RangeId>>>, RangeId);
+pub(crate) struct RangeLock(Arc<watch::Sender<BTreeSet<GroupId>>>, GroupId);
 
 impl RangeLocks {
     /// Waits for the lock of a range.
-    pub(crate) async fn lock(&self, range: RangeId) -> RangeLock {
+    pub(crate) async fn lock(&self, group: GroupId) -> RangeLock {
         let mut held = self.0.subscribe();
-        while !self.0.send_if_modified(|held| held.insert(range)) {
+        while !self.0.send_if_modified(|held| held.insert(group)) {
             // `self` owns the sender, so this never fails.
-            drop(held.wait_for(|held| !held.contains(&range)).await);
+            drop(held.wait_for(|held| !held.contains(&group)).await);
         }
-        RangeLock(self.0.clone(), range)
+        RangeLock(self.0.clone(), group)
     }
 }
 

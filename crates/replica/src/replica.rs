@@ -1,4 +1,4 @@
-//! [`Replica`]: one node's copy of a range, and its incarnations as leader.
+//! [`Replica`]: one node's member of a Raft group, with a copy of all its ranges, and its incarnations as leader.
 //!
 //! ```text
 //!   open ──► follow ◄─────────────────────────────────────────────────┐
@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
-use base::{Key, NodeId, RangeId, Timestamp};
+use base::{GroupId, Key, NodeId, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::Mutex;
 use proto::wire::Durable;
@@ -65,10 +65,10 @@ use progress::Progress;
 /// How long a new replica may need to apply the log that it has received.
 const APPLIED_WITHIN: Duration = Duration::from_secs(45);
 
-/// This node's copy of a range, which serves requests while it is the leaseholder.
+/// This node's member of a Raft group. It has all ranges of the group, and serves them while it is the leaseholder.
 pub(crate) struct Replica {
     shared: Arc<Shared>,
-    range: RangeId,
+    id: GroupId,
     group: Arc<Group>,
     lease: Arc<Lease>,
     status: watch::Sender<Status>,
@@ -83,7 +83,7 @@ pub(crate) struct Replica {
     truncate_at: Mutex<u64>,
     /// The last applied entry.
     applied: watch::Receiver<Option<LogId>>,
-    /// Whether the range is idle. While this replica leads.
+    /// Whether the group is idle. While this replica leads.
     quiescence: Quiescence,
     scan_position: quiet_scans::ScanPosition,
     /// While this replica follows.
@@ -92,15 +92,15 @@ pub(crate) struct Replica {
     quorum: CheckQuorum,
     /// Which followers keep up, while this replica leads.
     progress: Progress,
-    /// Notified when a request arrives while the range has no leader.
+    /// Notified when a request arrives while the group has no leader.
     requested: Notify,
-    /// The replica was created empty, because this node has missed the split of its range.
+    /// The replica was created empty, because this node has missed the split that made its group.
     pub(crate) has_missed_split: AtomicBool,
     /// Up to which timestamp this replica may serve reads, whether it leads or not.
     closed_ts: ClosedTs,
     /// Lets this replica serve reads of the present while it follows.
     held_lease: std::sync::OnceLock<Box<replica_leases::HeldLease>>,
-    /// Since when the range has not been written, for the next incarnation.
+    /// Since when the group has not been written, for the next incarnation.
     pub(crate) last_write: LastWrite,
     /// The requests to this leaseholder.
     pub(crate) load: LoadRecorder,
@@ -110,7 +110,7 @@ pub(crate) struct Replica {
     pub(crate) size: Mutex<Option<Size>>,
 }
 
-/// An estimate of the size of a range.
+/// An estimate of the size of a Raft group.
 #[derive(Clone, Copy)]
 pub(crate) struct Size {
     pub(crate) bytes: u64,
@@ -136,7 +136,7 @@ impl Status {
     }
 }
 
-/// One unbroken period as leader of a range.
+/// One unbroken period as leader of a Raft group.
 pub(crate) struct Incarnation {
     term: u64,
     evaluator: Arc<dyn Evaluator>,
@@ -151,25 +151,25 @@ pub(crate) struct Incarnation {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot open {range}: {why}")]
 pub(crate) struct OpenError {
-    pub(crate) range: RangeId,
+    pub(crate) range: GroupId,
     pub(crate) why: String,
 }
 
 impl Replica {
-    /// Opens the replica of `descriptor`'s range, applies the entries that its log knows to be committed, and joins
-    /// the Raft group.
+    /// Opens the replica of `descriptor`'s Raft group, applies the entries that its log knows to be committed, and joins
+    /// the other members.
     pub(crate) async fn open(
         shared: Arc<Shared>,
         writer: Arc<LogWriter>,
         descriptor: RangeDescriptor,
     ) -> Result<Arc<Replica>, OpenError> {
-        let range = descriptor.id;
-        let error = |why: String| OpenError { range, why };
+        let id = descriptor.id;
+        let error = |why: String| OpenError { range: id, why };
         let env = shared.env.child();
         let (data, bugs) = (shared.engines.data.clone(), shared.bugs.clone());
         let guard = Some(data.clone());
         let engine = shared.engines.log.clone();
-        let log = LogStore::open(range, env.clone(), engine, writer, guard, bugs.clone())
+        let log = LogStore::open(id, env.clone(), engine, writer, guard, bugs.clone())
             .map_err(|e| error(e.to_string()))?;
         if let Some(roster) = shared.evaluators.roster() {
             log.report_terms(roster);
@@ -180,9 +180,9 @@ impl Replica {
             neighbours: shared.neighbours.clone(),
             check_snapshots: shared.check_snapshots.clone(),
         };
-        let staging = Staging::new(range, data.clone(), shared.config.version.clone());
+        let staging = Staging::new(id, data.clone(), shared.config.version.clone());
         let (machine, changes) = StateMachine::open(
-            range,
+            id,
             env.clone(),
             data,
             log.clone(),
@@ -196,7 +196,7 @@ impl Replica {
         let quiescence = Quiescence::default();
         let config = GroupConfig {
             node: shared.node,
-            range,
+            id,
             config: &shared.config,
             env: env.clone(),
             staging,
@@ -210,7 +210,7 @@ impl Replica {
         };
         let group = Arc::new(Group::open(config, log, machine).await.map_err(|e| error(e.to_string()))?);
         let replica = Arc::new(Replica {
-            range,
+            id,
             lease,
             status: watch::Sender::new(Status::Following(None)),
             tasks: Mutex::default(),
@@ -310,7 +310,7 @@ impl Replica {
     fn stopped(&self) {
         if self.status.borrow().is_open() {
             self.close("replication has stopped");
-            self.shared.fail(&format!("replication of {} has stopped", self.range));
+            self.shared.fail(&format!("replication of {} has stopped", self.id));
         }
     }
 
@@ -358,9 +358,9 @@ impl Replica {
     fn follow_voters(&self, term: u64) {
         self.lease.begin(term, self.group.voters());
         self.withdraw_idle_report();
-        // A leader that is the only voter needs neither heartbeats nor elections: an idle range costs nothing.
+        // A leader that is the only voter needs neither heartbeats nor elections: an idle group costs nothing.
         self.group.tick(!self.group.is_sole_voter() && !self.quiescence.is_quiescent());
-        self.shared.active.lock().insert(self.range);
+        self.shared.active.lock().insert(self.id);
     }
 
     /// Takes the entries of a leader.
@@ -383,10 +383,10 @@ impl Replica {
         self.progress.begin();
         self.load.begin();
         self.group.allow_heartbeats(true);
-        // T7: the handoff state of the parent's leaseholder is valid only for the first leader of a range, whose first
+        // T7: the handoff state of the parent's leaseholder is valid only for the first leader of a group, whose first
         // entry follows the split. An earlier leader would have had an entry applied there.
         let first = last == LogId { term, index: 1 } || shared.bugs.has(Bug::InheritAfterOthers);
-        let inherited = shared.evaluators.inherit(self.range).filter(|_| first);
+        let inherited = shared.evaluators.inherit(self.id).filter(|_| first);
         let handoff = inherited.or_else(|| logged_handoff.as_deref().map(range::HandoffState::from_transfer));
         let left = handoff.as_ref().map(range::HandoffState::mark);
         let at_once = left.is_some();
@@ -428,7 +428,7 @@ impl Replica {
         #[cfg(debug_assertions)]
         lease_checker::begins(self, &incarnation);
         shared.metrics.incarnations.inc();
-        tracing::info!(range = %self.range, term, %low_water_mark, "leading");
+        tracing::info!(range = %self.id, term, %low_water_mark, "leading");
         // This leader resolves the intents that earlier leaders have left.
         shared.laid.send_replace(());
         if at_once {
@@ -457,14 +457,14 @@ impl Replica {
         clock.last().max(physical).max(*self.read_here.lock())
     }
 
-    /// The range's state cannot be read, so this replica serves nothing and reports why.
+    /// The group's state cannot be read, so this replica serves nothing and reports why.
     fn close_unreadable(&self, e: &KvError) {
-        tracing::error!(range = %self.range, error = %e, "cannot serve the range");
+        tracing::error!(range = %self.id, error = %e, "cannot serve the range");
         self.close(&e.to_string());
     }
 
     fn end(&self, incarnation: &Arc<Incarnation>) {
-        tracing::info!(range = %self.range, term = incarnation.term, "no longer leading");
+        tracing::info!(range = %self.id, term = incarnation.term, "no longer leading");
         incarnation.end();
         let read = incarnation.evaluator.highest_read();
         let before = &mut *self.read_here.lock();
@@ -484,7 +484,7 @@ impl Replica {
     pub(crate) fn close(&self, why: &str) {
         let before = self.change_status(Status::is_open, Status::Closed(why.to_owned()));
         if let Some(roster) = self.shared.evaluators.roster().filter(|_| before.is_some()) {
-            roster.set_term(self.range, None);
+            roster.set_term(self.id, None);
         }
         if let Some(Status::Leading(incarnation)) = before {
             incarnation.end();
@@ -506,16 +506,16 @@ impl Replica {
         before
     }
 
-    /// The applied descriptor of the range.
+    /// The applied descriptor of the home range.
     pub(crate) fn descriptor(&self) -> Result<RangeDescriptor, KvError> {
         let known = self.known_descriptor()?;
-        known.ok_or_else(|| KvError::Corrupt(format!("{} has no descriptor", self.range)))
+        known.ok_or_else(|| KvError::Corrupt(format!("{} has no descriptor", self.id)))
     }
 
     /// The applied descriptor; `None` while the replica waits for its first snapshot.
     pub(crate) fn known_descriptor(&self) -> Result<Option<RangeDescriptor>, KvError> {
-        let key = range_state_key(self.range, RangeState::Descriptor);
-        let bytes = self.shared.engines.data.get(Space::Local, &key).map_err(|e| e.into_kv(self.range))?;
+        let key = range_state_key(self.id, RangeState::Descriptor);
+        let bytes = self.shared.engines.data.get(Space::Local, &key).map_err(|e| e.into_kv(self.id))?;
         bytes.map(|b| RangeDescriptor::decode(&b)).transpose().map_err(|e| KvError::Corrupt(e.to_string()))
     }
 
@@ -544,7 +544,7 @@ impl Replica {
             return Err(WouldWait);
         }
         if self.quiescence.end_unused() {
-            self.shared.active.lock().insert(self.range);
+            self.shared.active.lock().insert(self.id);
         }
         let incarnation = self.leading(!self.waits_for_mark(read.lock.is_some())).ok_or(WouldWait)?;
         self.load.try_get(&*incarnation.evaluator, key, read, &self.shared)
@@ -555,7 +555,7 @@ impl Replica {
         is_locking_read && !self.shared.bugs.has(Bug::GrantBelowMark)
     }
 
-    /// The incarnation for a request to a range that was quiescent, or does not serve it yet.
+    /// The incarnation for a request to a group that was quiescent, or does not serve it yet.
     async fn get_ready(&self, is_read: bool, was_quiescent: bool) -> Result<Arc<Incarnation>, KvError> {
         if was_quiescent {
             self.quorum.reset();
@@ -569,7 +569,7 @@ impl Replica {
                 }
                 if self.leaseholder().is_none() && self.group.is_leaving() {
                     // It may never hear of a leader again.
-                    return Err(KvError::NotLeader { range: self.range, hint: None });
+                    return Err(KvError::NotLeader { range: self.id, hint: None });
                 }
                 let _span = base::trace::span(base::trace::Kind::LeaseWait);
                 let waiting = self.wait_until_leading(is_read);
@@ -578,7 +578,7 @@ impl Replica {
                     Ok(incarnation) => incarnation?,
                     Err(_) => return Err(self.no_leaseholder(self.shared.config.leaseholder_wait_max)),
                 };
-                // A new leader assumes that its range is idle.
+                // A new leader assumes that its group is idle.
                 self.wake();
                 found
             }
@@ -594,14 +594,14 @@ impl Replica {
         Ok(incarnation)
     }
 
-    /// A request has arrived, so the range is not quiescent any more. Returns whether it was.
+    /// A request has arrived, so the group is not quiescent any more. Returns whether it was.
     fn wake(&self) -> bool {
         let was_quiescent = self.quiescence.touch();
         if was_quiescent {
             self.group.tick(true);
         }
         if self.quiescence.end_unused() || was_quiescent {
-            self.shared.active.lock().insert(self.range);
+            self.shared.active.lock().insert(self.id);
         }
         was_quiescent
     }
@@ -624,12 +624,12 @@ impl Replica {
             || (!self.is_quiescent() && !self.quiescence.is_unused() && self.is_leading())
     }
 
-    /// The attempt to merge for which the range is frozen, if this replica leads.
+    /// The attempt to merge for which the group is frozen, if this replica leads.
     pub(crate) fn frozen(&self) -> Option<Merge> {
         self.incarnation()?.evaluator.frozen()
     }
 
-    /// What is known about the garbage of the range, if this replica leads.
+    /// What is known about the garbage of the group, if this replica leads.
     pub(crate) fn garbage(&self) -> Option<range::GarbageStatus> {
         self.incarnation()?.evaluator.garbage()
     }
@@ -667,7 +667,7 @@ impl Replica {
             match seen {
                 Status::Closed(why) => return Err(self.unavailable(&why)),
                 Status::Following(Some(leader)) => {
-                    return Err(KvError::NotLeader { range: self.range, hint: Some(leader) });
+                    return Err(KvError::NotLeader { range: self.id, hint: Some(leader) });
                 }
                 Status::Following(None) => {
                     if status.changed().await.is_err() {
@@ -693,10 +693,10 @@ impl Replica {
     }
 
     fn unavailable(&self, why: &str) -> KvError {
-        KvError::Unavailable { range: self.range, why: why.to_owned() }
+        KvError::Unavailable { range: self.id, why: why.to_owned() }
     }
 
-    /// Whether the range has a leaseholder that serves writes, as far as this replica knows.
+    /// Whether the group has a leaseholder that serves writes, as far as this replica knows.
     pub(crate) fn has_leaseholder(&self) -> bool {
         match self.is_leading() {
             true => self.leading(false).is_some(),
@@ -723,7 +723,7 @@ impl Replica {
         }
     }
 
-    /// Stands for election until the range has a leader. For a new range whose parent is led here: the other replicas
+    /// Stands for election until the group has a leader. For a new group whose parent is led here: the other replicas
     /// can vote once they have applied the split, a moment later.
     pub(crate) async fn stand(&self) {
         let pause = self.shared.config.heartbeat_interval / 8;
@@ -757,7 +757,7 @@ impl Replica {
             return Err(self.unavailable("it does not lead"));
         }
         if self.frozen().is_some() {
-            // M1: the descriptor of a frozen range does not change.
+            // M1: the descriptor of a frozen group does not change.
             return Err(self.unavailable("it is being merged with its neighbour"));
         }
         if !voters.contains(&self.shared.node) {
@@ -765,9 +765,9 @@ impl Replica {
             return Err(self.unavailable("its leader cannot remove itself"));
         }
         let before = self.descriptor()?;
-        // Each step renews the lease: that of a quiescent range has expired, and then openraft refuses a change.
+        // Each step renews the lease: that of a quiescent group has expired, and then openraft refuses a change.
         self.has_quorum().await;
-        // MR4: no change waits for a non-voter that the range has already.
+        // MR4: no change waits for a non-voter that the group has already.
         let awaited = voters | &(&members.non_voters - &self.group.members());
         self.group.add_learners(term, &awaited).await.map_err(failed)?;
         // This leader has applied the log. It can be new itself: a joint configuration may have elected it.
@@ -777,7 +777,7 @@ impl Replica {
             // away. As a voter it could cost the quorum.
             self.wait_until_applied_at(*node, before.generation, APPLIED_WITHIN).await?;
         }
-        // A member is not told of its removal. It notices the silence of the leader, unless it was last told that the range
+        // A member is not told of its removal. It notices the silence of the leader, unless it was last told that the group
         // is quiescent.
         if !self.group.members().is_subset(&members.all()) && self.wake() {
             self.quorum.reset();
@@ -809,7 +809,7 @@ impl Replica {
         let Shared { transport, config, node: here, .. } = &*self.shared;
         let deadline = tokio::time::Instant::now() + within;
         while tokio::time::Instant::now() < deadline {
-            let reply = transport.call(node, self.range, Message::which(*here), config.lease).await;
+            let reply = transport.call(node, self.id, Message::which(*here), config.lease).await;
             if reply.ok().and_then(Reply::into_range).is_some_and(|there| there.generation >= generation) {
                 return Ok(());
             }
@@ -831,13 +831,13 @@ impl Replica {
     /// Sends heartbeats, which also say how far the log is committed.
     pub(crate) async fn tell_followers(&self) {
         if let Err(e) = self.group.heartbeat().await {
-            tracing::debug!(range = %self.range, error = %e, "cannot send heartbeats");
+            tracing::debug!(range = %self.id, error = %e, "cannot send heartbeats");
         }
     }
 
-    /// The range.
-    pub(crate) fn range(&self) -> RangeId {
-        self.range
+    /// The id of its Raft group.
+    pub(crate) fn id(&self) -> GroupId {
+        self.id
     }
 
     /// Whether this replica serves requests.
@@ -872,7 +872,7 @@ impl Replica {
         self.group.silent_followers()
     }
 
-    /// Every member of the range, learners included.
+    /// Every member of the group, learners included.
     pub(crate) fn members(&self) -> BTreeSet<NodeId> {
         self.group.members()
     }
@@ -908,7 +908,7 @@ impl Replica {
             let data = self.shared.engines.data.clone();
             match self.shared.env.run_blocking(move || data.sync()).await {
                 Ok(()) => purged = self.group.truncate(ignore_followers).await,
-                Err(e) => tracing::warn!(range = %self.range, error = %e, "cannot flush the data engine"),
+                Err(e) => tracing::warn!(range = %self.id, error = %e, "cannot flush the data engine"),
             }
         }
         match purged {
@@ -917,7 +917,7 @@ impl Replica {
                 self.shared.metrics.truncations.inc();
             }
             Ok(_) => {}
-            Err(e) => tracing::debug!(range = %self.range, error = %e, "cannot truncate the log"),
+            Err(e) => tracing::debug!(range = %self.id, error = %e, "cannot truncate the log"),
         }
         self.postpone_truncation();
         self.group.purged() > before

@@ -20,7 +20,7 @@ use std::time::Duration;
 use base::env::Env;
 use base::map::HashMap;
 use base::metrics::Registry;
-use base::{Key, NodeId, RangeId, Span, Timestamp};
+use base::{GroupId, Key, NodeId, Span, Timestamp};
 use hybrid_clock::{Clock, ClockId};
 use parking_lot::{Mutex, RwLock};
 use proto::wire::Durable;
@@ -129,8 +129,8 @@ pub enum OpenError {
     /// A replica cannot be opened.
     #[error("cannot open {range}: {why}")]
     Replica {
-        /// The range.
-        range: RangeId,
+        /// The Raft group.
+        range: GroupId,
         /// The cause, for people.
         why: String,
     },
@@ -162,7 +162,7 @@ pub(crate) struct Shared {
     pub(crate) candidates: Candidates,
     /// The ranges whose replica here is active, and some that were until the last beat. Frequent tasks look only at
     /// these: a pass over thousands of idle replicas misses the CPU's cache for each one.
-    pub(crate) active: Mutex<BTreeSet<RangeId>>,
+    pub(crate) active: Mutex<BTreeSet<GroupId>>,
     pub(crate) snapshot_rate: Arc<SnapshotRate>,
     pub(crate) follower_nodes: Arc<FollowerNodes>,
     failure: watch::Sender<Option<String>>,
@@ -188,7 +188,7 @@ struct Inner {
     writer: Arc<LogWriter>,
     disk_admission: DiskAdmission,
     disks: quorums::KnownDisks,
-    replicas: RwLock<HashMap<RangeId, Arc<Replica>>>,
+    replicas: RwLock<HashMap<GroupId, Arc<Replica>>>,
     /// The same replicas by key.
     index: RwLock<DescriptorIndex>,
     /// Periodic work for all replicas.
@@ -201,7 +201,7 @@ struct Inner {
     has_lost_log: AtomicBool,
     /// The keys of the replicas that were deleted since the start, which may have missed splits. Not stored: an older copy
     /// of the disk must not bring them back.
-    deleted: Mutex<BTreeMap<RangeId, proto::SpanSet>>,
+    deleted: Mutex<BTreeMap<GroupId, proto::SpanSet>>,
     locks: RangeLocks,
     /// Set before the replicas are closed for good.
     stopping: AtomicBool,
@@ -216,7 +216,7 @@ struct Beating {
     trimmed: Option<Instant>,
     rotation: HeartbeatRotation,
     /// The quiescent ranges that were led here at the last pass over all ranges, sorted.
-    quiescent: Vec<RangeId>,
+    quiescent: Vec<GroupId>,
     /// The number of beats since then.
     since_all: u32,
 }
@@ -450,16 +450,16 @@ impl Store {
     }
 
     /// Opens the replica of a range on this disk, unless it is open or a merge has absorbed it.
-    async fn add_stored(&self, range: RangeId) -> Result<(), OpenError> {
-        let _lock = self.0.locks.lock(range).await;
-        match self.stored_descriptor(range)? {
-            Some(descriptor) if self.0.get(range).is_none() => self.add(descriptor).await,
+    async fn add_stored(&self, group: GroupId) -> Result<(), OpenError> {
+        let _lock = self.0.locks.lock(group).await;
+        match self.stored_descriptor(group)? {
+            Some(descriptor) if self.0.get(group).is_none() => self.add(descriptor).await,
             _ => Ok(()),
         }
     }
 
-    fn stored_descriptor(&self, range: RangeId) -> Result<Option<RangeDescriptor>, storage::Error> {
-        let key = keys::range_state_key(range, RangeState::Descriptor);
+    fn stored_descriptor(&self, group: GroupId) -> Result<Option<RangeDescriptor>, storage::Error> {
+        let key = keys::range_state_key(group, RangeState::Descriptor);
         let stored = self.0.shared.engines.data.get(Space::Local, &key)?;
         Ok(stored.map(|bytes| RangeDescriptor::decode(&bytes)).transpose()?)
     }
@@ -489,24 +489,24 @@ impl Store {
         let task = self.0.shared.env.spawn("range-opener", async move {
             while let Some(Some(descriptor)) = queue.recv().await {
                 let Some(store) = inner.upgrade().map(Store) else { return };
-                let range = descriptor.id;
+                let group = descriptor.id;
                 if shared.bugs.has(Bug::SplitResetsLog) {
-                    store.empty_log(range);
+                    store.empty_log(group);
                 }
-                if let Err(e) = store.add_stored(range).await {
+                if let Err(e) = store.add_stored(group).await {
                     // No replica here would serve its keys.
                     shared.fail(&e.to_string());
                 }
-                shared.pending_splits.opened(range);
-                store.seek_leader(range);
+                shared.pending_splits.opened(group);
+                store.seek_leader(group);
             }
         });
         *self.0.opener.lock() = Some(task);
     }
 
     /// See [`Bug::SplitResetsLog`].
-    fn empty_log(&self, range: RangeId) {
-        let (start, end) = keys::log_span(range);
+    fn empty_log(&self, group: GroupId) {
+        let (start, end) = keys::log_span(group);
         let mut batch = WriteBatch::new();
         batch.delete_range(Space::Log, &start, &end);
         if let Err(e) = self.0.shared.engines.log.write_synced(&batch) {
@@ -516,9 +516,9 @@ impl Store {
 
     /// If the parent is led here, stands for election at once. Otherwise the new range may have a leader already,
     /// which may need this replica for a quorum: tells it that the replica exists.
-    fn seek_leader(&self, range: RangeId) {
-        let Some(replica) = self.0.get(range).filter(|replica| !replica.is_sole_voter()) else { return };
-        let Some(parent) = self.0.shared.evaluators.parent(range).and_then(|parent| self.0.get(parent))
+    fn seek_leader(&self, group: GroupId) {
+        let Some(replica) = self.0.get(group).filter(|replica| !replica.is_sole_voter()) else { return };
+        let Some(parent) = self.0.shared.evaluators.parent(group).and_then(|parent| self.0.get(parent))
         else {
             self.0.shared.env.spawn("new-replica", async move { replica.announce().await });
             return;
@@ -531,17 +531,17 @@ impl Store {
     }
 
     /// The replica of a range. If the range is new from a split, waits until the replica is open.
-    async fn find(&self, range: RangeId) -> Option<Arc<Replica>> {
+    async fn find(&self, group: GroupId) -> Option<Arc<Replica>> {
         let pending_splits = &self.0.shared.pending_splits;
-        if let Some(replica) = self.0.get(range) {
+        if let Some(replica) = self.0.get(group) {
             return Some(replica);
         }
-        if pending_splits.awaits(range) {
-            let waiting = pending_splits.settled(Some(range));
+        if pending_splits.awaits(group) {
+            let waiting = pending_splits.settled(Some(group));
             drop(tokio::time::timeout(self.0.shared.config.leaseholder_wait_max, waiting).await);
         }
         // It may have been opened meanwhile.
-        self.0.get(range)
+        self.0.get(group)
     }
 
     /// By how much a periodic task stretches the interval between its passes over all ranges. So their cost does not
@@ -565,13 +565,13 @@ impl Store {
         self.0.shared.node
     }
 
-    /// Evaluates a request at this node's replica of `range`.
+    /// Evaluates a request at this node's replica of `group`.
     ///
     /// # Errors
     /// `RangeChanged` if this node has no replica of the range, `NotLeader` if the replica does not lead, or an error
     /// of the evaluation.
-    pub async fn send(&self, range: RangeId, request: Request) -> Result<Response, KvError> {
-        self.send_from(self.node(), range, request).await
+    pub async fn send(&self, group: GroupId, request: Request) -> Result<Response, KvError> {
+        self.send_from(self.node(), group, request).await
     }
 
     /// [`Store::send`] for a request of another node.
@@ -581,10 +581,10 @@ impl Store {
     pub async fn send_from(
         &self,
         gateway: NodeId,
-        range: RangeId,
+        group: GroupId,
         request: Request,
     ) -> Result<Response, KvError> {
-        let replica = self.find(range).await.ok_or(KvError::RangeChanged { newer: Vec::new() })?;
+        let replica = self.find(group).await.ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         if let Some(answer) = replica.read_closed(&request).await {
             return answer;
         }
@@ -613,30 +613,30 @@ impl Store {
     ///
     /// # Errors
     /// If the read must go through [`Store::send`].
-    pub fn try_get(&self, range: RangeId, key: &Key, read: &ReadOptions) -> LocalRead {
+    pub fn try_get(&self, group: GroupId, key: &Key, read: &ReadOptions) -> LocalRead {
         // A read at a closed timestamp does not involve the leaseholder.
         if read.stale_ok {
             return Err(WouldWait);
         }
-        self.0.get(range).ok_or(WouldWait)?.try_get(key, read)
+        self.0.get(group).ok_or(WouldWait)?.try_get(key, read)
     }
 
     /// The descriptor of a range, as its replica here has applied it; `None` if there is none, or it cannot be read.
-    pub fn descriptor(&self, range: RangeId) -> Option<RangeDescriptor> {
-        self.0.get(range)?.known_descriptor().ok()?
+    pub fn descriptor(&self, group: GroupId) -> Option<RangeDescriptor> {
+        self.0.get(group)?.known_descriptor().ok()?
     }
 
     /// The index of the last entry of a range that is applied here.
-    pub fn applied(&self, range: RangeId) -> Option<u64> {
-        self.0.get(range)?.applied_index()
+    pub fn applied(&self, group: GroupId) -> Option<u64> {
+        self.0.get(group)?.applied_index()
     }
 
     /// Whether the replica of a range here leads or has a leader. If not, it may have been replaced, and this node may
     /// have an old descriptor. A frozen range counts as not led: other nodes may have merged it already.
-    pub fn is_led(&self, range: RangeId) -> bool {
+    pub fn is_led(&self, group: GroupId) -> bool {
         let data = &self.0.shared.engines.data;
-        self.0.get(range).is_some_and(|replica| replica.is_led())
-            && range::frozen_for(|key| data.get(Space::Local, key), range) == Ok(None)
+        self.0.get(group).is_some_and(|replica| replica.is_led())
+            && range::frozen_for(|key| data.get(Space::Local, key), group) == Ok(None)
     }
 
     /// How the ranges that overlap this span are served, as far as this node knows; in key order.
@@ -665,26 +665,26 @@ impl Store {
     }
 
     /// The voters of a range led here that do not keep up, and so cannot replace a lost voter in a quorum.
-    pub fn behind(&self, range: RangeId) -> BTreeSet<NodeId> {
-        self.0.get(range).map(|replica| replica.behind()).unwrap_or_default()
+    pub fn behind(&self, group: GroupId) -> BTreeSet<NodeId> {
+        self.0.get(group).map(|replica| replica.behind()).unwrap_or_default()
     }
 
     /// [`Store::behind`], and the voters of which a new leader does not know it yet. No planned change should rely on them.
-    pub fn unconfirmed(&self, range: RangeId) -> BTreeSet<NodeId> {
-        self.0.get(range).map(|replica| replica.unconfirmed()).unwrap_or_default()
+    pub fn unconfirmed(&self, group: GroupId) -> BTreeSet<NodeId> {
+        self.0.get(group).map(|replica| replica.unconfirmed()).unwrap_or_default()
     }
 
     /// Waits until a voter is not [`Store::unconfirmed`].
-    pub async fn wait_until_confirmed(&self, range: RangeId, node: NodeId) {
-        if let Some(replica) = self.0.get(range) {
+    pub async fn wait_until_confirmed(&self, group: GroupId, node: NodeId) {
+        if let Some(replica) = self.0.get(group) {
             replica.wait_until_confirmed(node).await;
         }
     }
 
     /// The voters of a range led here that have lost log entries which they had acknowledged. They take no part until
     /// they have no vote any more. After that they can be added as new replicas.
-    pub fn lost_log(&self, range: RangeId) -> BTreeSet<NodeId> {
-        self.0.get(range).map(|replica| replica.lost_log()).unwrap_or_default()
+    pub fn lost_log(&self, group: GroupId) -> BTreeSet<NodeId> {
+        self.0.get(group).map(|replica| replica.lost_log()).unwrap_or_default()
     }
 
     /// The spans of the ranges that this node leads, in key order. This node resolves their intents and records.
@@ -724,8 +724,8 @@ impl Store {
     ///
     /// # Errors
     /// If the range is led by another node, this node is not among `voters`, or the change fails.
-    pub async fn change_voters(&self, range: RangeId, voters: &BTreeSet<NodeId>) -> Result<(), KvError> {
-        let replica = self.0.get(range).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
+    pub async fn change_voters(&self, group: GroupId, voters: &BTreeSet<NodeId>) -> Result<(), KvError> {
+        let replica = self.0.get(group).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         replica.change_voters(voters).await
     }
 
@@ -762,8 +762,8 @@ impl Store {
     }
 
     /// Stands for election in a range that has had no leader yet.
-    pub async fn stand(&self, range: RangeId) {
-        if let Some(replica) = self.0.get(range) {
+    pub async fn stand(&self, group: GroupId) {
+        if let Some(replica) = self.0.get(group) {
             replica.stand().await;
         }
     }
@@ -848,7 +848,7 @@ impl Store {
             // Take the snapshot after the closed timestamps: it contains every intent at or below them.
             let snapshot = self.0.shared.engines.data.snapshot();
             let undecided = snapshot.and_then(|s| Reader::new(s).intents_in(span, None, INTENTS_MAX));
-            for (_, intent) in undecided.map_err(|e| e.into_kv(RangeId(0)))? {
+            for (_, intent) in undecided.map_err(|e| e.into_kv(GroupId(0)))? {
                 newest = newest.min(intent.prepare_ts.prev());
             }
         }
@@ -894,20 +894,20 @@ impl Store {
 
     /// The replica of a range.
     #[cfg(test)]
-    pub(crate) fn replica(&self, range: RangeId) -> Option<Arc<Replica>> {
-        self.0.get(range)
+    pub(crate) fn replica(&self, group: GroupId) -> Option<Arc<Replica>> {
+        self.0.get(group)
     }
 }
 
 impl Inner {
-    fn get(&self, range: RangeId) -> Option<Arc<Replica>> {
-        self.replicas.read().get(&range).cloned()
+    fn get(&self, group: GroupId) -> Option<Arc<Replica>> {
+        self.replicas.read().get(&group).cloned()
     }
 
     /// Drops a replica that is closed.
-    fn forget(&self, range: RangeId) {
-        if self.replicas.write().remove(&range).is_some() {
-            self.index.write().remove(range);
+    fn forget(&self, group: GroupId) {
+        if self.replicas.write().remove(&group).is_some() {
+            self.index.write().remove(group);
             self.shared.metrics.replicas.add(-1);
         }
     }
@@ -941,7 +941,7 @@ impl Inner {
         }
         let mut due: Vec<_> = led.into_iter().filter_map(|r| r.due().map(|due| (due, r))).collect();
         if among == RangeSelection::All {
-            let quiescent = due.iter().filter(|(due, _)| *due == Beat::Quiescent).map(|(_, r)| r.range());
+            let quiescent = due.iter().filter(|(due, _)| *due == Beat::Quiescent).map(|(_, r)| r.id());
             (beating.quiescent, beating.since_all) = (quiescent.collect(), 0);
         }
         // Only some of the quiescent ranges: there may be thousands.
@@ -970,7 +970,7 @@ impl Inner {
 
     /// Makes [`Shared::active`] exact. A replica that becomes active adds itself afterwards, so it is never lost.
     fn update_active(&self, led: &[Arc<Replica>]) {
-        let found: Vec<RangeId> = led.iter().filter(|r| r.is_active()).map(|r| r.range()).collect();
+        let found: Vec<GroupId> = led.iter().filter(|r| r.is_active()).map(|r| r.id()).collect();
         let listed = self.listed_active();
         let mut active = self.shared.active.lock();
         for (range, replica) in listed {
@@ -981,8 +981,8 @@ impl Inner {
         active.extend(found);
     }
 
-    fn listed_active(&self) -> Vec<(RangeId, Option<Arc<Replica>>)> {
-        let listed: Vec<RangeId> = self.shared.active.lock().iter().copied().collect();
+    fn listed_active(&self) -> Vec<(GroupId, Option<Arc<Replica>>)> {
+        let listed: Vec<GroupId> = self.shared.active.lock().iter().copied().collect();
         listed.into_iter().map(|range| (range, self.get(range))).collect()
     }
 
@@ -1004,7 +1004,7 @@ impl Inner {
     /// Sorted by range id, so that simulation is deterministic.
     fn all_that(&self, matches: impl Fn(&Replica) -> bool) -> Vec<Arc<Replica>> {
         let mut all: Vec<_> = self.replicas.read().values().filter(|r| matches(r)).cloned().collect();
-        all.sort_by_key(|r| r.range());
+        all.sort_by_key(|r| r.id());
         all
     }
 }

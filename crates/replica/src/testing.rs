@@ -9,7 +9,7 @@ use std::time::Duration;
 use base::env::{Blocking, Env, Lag, PhysicalClock};
 use base::metrics::Registry;
 use base::version::{ClusterVersion, Version};
-use base::{Key, NodeId, RangeId, Span, Timestamp};
+use base::{GroupId, Key, NodeId, Span, Timestamp};
 use bytes::Bytes;
 use hybrid_clock::Clock;
 use parking_lot::Mutex;
@@ -30,7 +30,7 @@ pub(crate) const MAX_OFFSET: Duration = Duration::from_millis(250);
 /// The length of a read lease. No holder gives one back.
 const READ_LEASE: Duration = Duration::from_millis(500);
 /// The range of most tests.
-pub(crate) const R1: RangeId = RangeId(1);
+pub(crate) const R1: GroupId = GroupId(1);
 /// The time at which tests start, in nanoseconds since the Unix epoch.
 const START: u64 = 1_700_000_000_000_000_000;
 
@@ -149,7 +149,7 @@ fn part(voters: &[u64], i: u64, all: u64) -> RangeDescriptor {
     let cut = |i: u64| Key::from(format!("x{i:06}").into_bytes());
     let start = if i == 0 { whole.span.start.clone() } else { cut(i) };
     let end = if i + 1 == all { whole.span.end.clone() } else { cut(i + 1) };
-    RangeDescriptor { id: RangeId(R1.0 + i), span: Span::new(start, end), ..whole }
+    RangeDescriptor { id: GroupId(R1.0 + i), span: Span::new(start, end), ..whole }
 }
 
 /// How a test's store is opened.
@@ -201,7 +201,7 @@ impl Setup {
         let physical = env.clock().clone();
         let clock = Clock::in_memory(Arc::new(move || physical.wall()), MAX_OFFSET);
         let engines = self.engines.clone().unwrap_or_else(|| disks.engines());
-        let joined = keys::range_state_key(RangeId(0), RangeState::Overtaken);
+        let joined = keys::range_state_key(GroupId(0), RangeState::Overtaken);
         let joined = engines.data.get(Space::Local, &joined).unwrap().is_some();
         if !joined && !self.voters.contains(&self.node.0) {
             crate::join(&env, &engines).await.unwrap();

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use base::map::HashMap;
 use base::shards::ReadMostly;
-use base::{Key, NodeId, RangeId};
+use base::{GroupId, Key, NodeId};
 use proto::RangeDescriptor;
 
 use crate::source::Seek;
@@ -24,7 +24,7 @@ pub struct DescriptorCache {
 #[derive(Default)]
 struct Inner {
     by_end: BTreeMap<Key, RangeDescriptor>,
-    leaseholders: HashMap<RangeId, NodeId>,
+    leaseholders: HashMap<GroupId, NodeId>,
 }
 
 impl Inner {
@@ -109,20 +109,20 @@ impl DescriptorCache {
     }
 
     /// The node that is believed to be the leaseholder.
-    pub fn leaseholder(&self, range: RangeId) -> Option<NodeId> {
-        self.inner.read().leaseholders.get(&range).copied()
+    pub fn leaseholder(&self, group: GroupId) -> Option<NodeId> {
+        self.inner.read().leaseholders.get(&group).copied()
     }
 
     /// Notes the leaseholder of a range, or that it is not known.
-    pub fn set_leaseholder(&self, range: RangeId, node: Option<NodeId>) {
+    pub fn set_leaseholder(&self, group: GroupId, node: Option<NodeId>) {
         // Nearly always this node is known already, and no write lock is needed.
-        if self.leaseholder(range) == node {
+        if self.leaseholder(group) == node {
             return;
         }
         let mut inner = self.inner.write();
         match node {
-            Some(node) => inner.leaseholders.insert(range, node),
-            None => inner.leaseholders.remove(&range),
+            Some(node) => inner.leaseholders.insert(group, node),
+            None => inner.leaseholders.remove(&group),
         };
     }
 
@@ -158,7 +158,7 @@ mod tests {
     fn a_range_that_has_left_its_raft_group_is_forgotten() {
         let key = |n: u8| Key::from(vec![n]);
         let range = |n: u8, generation| RangeDescriptor {
-            id: RangeId(n.into()),
+            id: GroupId(n.into()),
             span: Span::new(key(n), key(n + 1)),
             replicas: Vec::new(),
             generation,

@@ -99,7 +99,7 @@ fn learn(
 
 #[cfg(test)]
 mod tests {
-    use base::{RangeId, Span};
+    use base::{GroupId, Span};
     use futures::future::join_all;
     use proto::{BoxFuture, ReplicaDescriptor};
 
@@ -124,7 +124,7 @@ mod tests {
                 let span = Span::prefix(Key::from(vec![first]));
                 let replicas = vec![ReplicaDescriptor { node: NodeId(first.into()), voter: true }];
                 Ok(vec![RangeDescriptor {
-                    id: RangeId(first.into()),
+                    id: GroupId(first.into()),
                     span,
                     replicas,
                     generation: 1,

@@ -15,7 +15,7 @@ use base::env::Env;
 use base::map::HashMap;
 use base::read_sources::ReadSources;
 use base::trace::{self, Kind};
-use base::{Key, NodeId, RangeId, Span, Timestamp};
+use base::{GroupId, Key, NodeId, Span, Timestamp};
 use bytes::Bytes;
 use datum::Batch;
 use futures::StreamExt as _;
@@ -51,7 +51,7 @@ struct Inner {
     env: Env,
     given_up: GivenUp,
     /// The ranges that were just looked up for a replica in this region.
-    refreshed: parking_lot::Mutex<HashMap<RangeId, tokio::time::Instant>>,
+    refreshed: parking_lot::Mutex<HashMap<GroupId, tokio::time::Instant>>,
     /// See [`KvSender::is_spread`].
     is_spread: AtomicBool,
 }
@@ -460,7 +460,7 @@ impl Router {
     fn count_cut(&self, cuts: u32) -> Result<u32, KvError> {
         if cuts >= self.0.settings.cuts_max {
             return Err(KvError::Unavailable {
-                range: RangeId(0),
+                range: GroupId(0),
                 why: "the ranges of the request keep changing".into(),
             });
         }
@@ -816,14 +816,14 @@ impl Partition for Router {
 }
 
 /// A replica has answered a request. If that has read rows, the statement's session learns of it.
-fn note_source(request: &Request, range: RangeId, node: NodeId) {
+fn note_source(request: &Request, group: GroupId, node: NodeId) {
     let read = match request {
         Request::Get(GetRequest { read, .. }) | Request::Scan(ScanRequest { read, .. }) => read,
         Request::LockFree(free) => &free.get.read,
         _ => return,
     };
     if let Some(key) = request.route_key() {
-        ReadSources::note(key, read.read_ts, range, node);
+        ReadSources::note(key, read.read_ts, group, node);
     }
 }
 

@@ -1,6 +1,6 @@
 //! [`DescriptorSource`]: gives the descriptors that the cache does not have, or had wrong.
 
-use base::{Key, NodeId, RangeId};
+use base::{GroupId, Key, NodeId};
 use parking_lot::RwLock;
 use proto::{BoxFuture, KvError, RangeDescriptor};
 
@@ -83,5 +83,5 @@ impl DescriptorSource for ListedRanges {
 
 /// The error for a position without a known range.
 pub(crate) fn range_not_found() -> KvError {
-    KvError::Unavailable { range: RangeId(0), why: "no range is known for a key of the request".into() }
+    KvError::Unavailable { range: GroupId(0), why: "no range is known for a key of the request".into() }
 }

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use base::env::{Blocking, Env, PhysicalClock};
-use base::{Key, NodeId, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, NodeId, Span, Timestamp, TxnId};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proptest::prelude::*;
@@ -41,7 +41,7 @@ fn ranges(cuts: &[u8], generation: u64, first_id: u64, nodes: &[u64]) -> Vec<Ran
         .zip(ends)
         .enumerate()
         .map(|(i, (start, end))| RangeDescriptor {
-            id: RangeId(first_id + i as u64),
+            id: GroupId(first_id + i as u64),
             span: Span::new(start, end),
             replicas: nodes.iter().map(|n| ReplicaDescriptor { node: NodeId(*n), voter: true }).collect(),
             generation,
@@ -91,7 +91,7 @@ impl World {
         }
     }
 
-    fn answer(&self, node: NodeId, range: RangeId, request: Request) -> Result<Response, KvError> {
+    fn answer(&self, node: NodeId, range: GroupId, request: Request) -> Result<Response, KvError> {
         self.sends.fetch_add(1, Ordering::Relaxed);
         self.log.lock().push(format!("{node} {range}"));
         if let Some(error) = self.next.lock().pop() {
@@ -185,20 +185,20 @@ impl World {
 struct Wire(Arc<World>);
 impl RangeSender for Wire {
     /// The value names the range that was asked.
-    fn try_get_here(&self, range: RangeId, _key: &Key, _read: &ReadOptions) -> LocalRead {
-        Ok(Some(range.0.to_string().into()))
+    fn try_get_here(&self, group: GroupId, _key: &Key, _read: &ReadOptions) -> LocalRead {
+        Ok(Some(group.0.to_string().into()))
     }
 
     fn send_to(
         &self,
         node: NodeId,
-        range: RangeId,
+        group: GroupId,
         request: Request,
     ) -> BoxFuture<'_, Result<Response, KvError>> {
         Box::pin(async move {
             let takes = std::mem::take(&mut *self.0.next_takes.lock());
             tokio::time::sleep(takes).await;
-            self.0.answer(node, range, request)
+            self.0.answer(node, group, request)
         })
     }
 }
@@ -369,7 +369,7 @@ proptest! {
         let mut learnt: Vec<RangeDescriptor> = Vec::new();
         for (i, (a, b, generation)) in inserts.into_iter().enumerate() {
             let range = RangeDescriptor {
-                id: RangeId(i as u64), span: Span::new(key(a), key(b)), replicas: vec![], generation, raft_group: None };
+                id: GroupId(i as u64), span: Span::new(key(a), key(b)), replicas: vec![], generation, raft_group: None };
             if cache.insert(range.clone()) {
                 learnt.retain(|other| !other.span.overlaps(&range.span));
                 learnt.push(range);
@@ -546,7 +546,7 @@ fn a_node_that_was_stopped_searches_again_when_it_continues() {
         let router = Router::new(NodeId(1), source, wire.clone(), wire, &env(), Settings::default());
         *world.next_takes.lock() = std::time::Duration::from_secs(60);
         // The connections were lost in the meantime.
-        let lost = KvError::Unavailable { range: RangeId(1), why: "the connection is lost".into() };
+        let lost = KvError::Unavailable { range: GroupId(1), why: "the connection is lost".into() };
         *world.next.lock() = vec![lost; 3];
         assert!(matches!(router.send(commit(&[1])).await, Ok(Response::Committed(_))));
     });
@@ -575,8 +575,8 @@ fn a_plain_call_goes_only_to_a_range_that_is_led_here() {
     for range in all {
         router.cache().insert(range);
     }
-    router.cache().set_leaseholder(RangeId(2), Some(NodeId(1)));
-    router.cache().set_leaseholder(RangeId(3), Some(NodeId(2)));
+    router.cache().set_leaseholder(GroupId(2), Some(NodeId(1)));
+    router.cache().set_leaseholder(GroupId(3), Some(NodeId(2)));
     assert_eq!(router.try_get(&key(9), &read()), Err(WouldWait));
     assert_eq!(router.try_get(&key(10), &read()), Ok(Some("2".into())));
     assert_eq!(router.try_get(&key(20), &read()), Err(WouldWait));

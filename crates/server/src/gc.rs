@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::metrics::{Counter, Gauge, Registry};
-use base::{RangeId, Timestamp};
+use base::{GroupId, Timestamp};
 use catalog::zone::COLLECTS_GARBAGE;
 use proto::{GcRequest, KvError, Request, Response};
 use range::GarbageStatus;
@@ -67,8 +67,8 @@ pub struct Collector {
     peers: Peers,
     zones: Zones,
     pace: Pace,
-    /// When each range had its last pass here.
-    turns: BTreeMap<RangeId, Instant>,
+    /// When each Raft group had its last pass here.
+    turns: BTreeMap<GroupId, Instant>,
     /// Since when some live node has not told its sessions.
     unanswered_since: Option<Instant>,
     collected: Counter,
@@ -111,7 +111,7 @@ impl Collector {
     }
 
     /// The passes that are due, the most urgent first.
-    async fn choose(&mut self) -> Result<Vec<(Reason, RangeId, GcRequest)>, String> {
+    async fn choose(&mut self) -> Result<Vec<(Reason, GroupId, GcRequest)>, String> {
         let sql = self.zones.sql.clone();
         // J4: a protection that this read misses is younger than the retention, or comes too late anyway.
         let now = sql.coordinator.clock().wait_now().await.map_err(|error| error.to_string())?;
@@ -207,7 +207,7 @@ impl Collector {
             .filter(|_| !planted::on(Bug::GcIgnoresStatements)))
     }
 
-    async fn collect(&mut self, due: Vec<(Reason, RangeId, GcRequest)>) {
+    async fn collect(&mut self, due: Vec<(Reason, GroupId, GcRequest)>) {
         let mut aged_since: Option<Instant> = None;
         for (reason, range, request) in due {
             // After an upgrade all ranges are due. The next choice puts those with much garbage before the rest again.

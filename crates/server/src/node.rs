@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Env;
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use futures::FutureExt as _;
 use gateway::Gateway;
 use hybrid_clock::Clock;
@@ -331,7 +331,7 @@ impl Node {
 }
 
 /// The subject of a sentence about `count` ranges, with its verb.
-fn ranges_are(first: RangeId, count: usize) -> String {
+fn ranges_are(first: GroupId, count: usize) -> String {
     match count {
         0 | 1 => format!("range {} is", first.0),
         _ => format!("range {} and {} more are", first.0, count - 1),

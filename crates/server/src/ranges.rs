@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::version::Version;
-use base::{Key, RangeId, Span};
+use base::{GroupId, Key, Span};
 use catalog::Place;
 use proto::{
     BoxFuture, KvError, LeaveRequest, MergeRequest, RangeAdmin, RangeEvent, RangeStatus, Request, Response,
@@ -17,8 +17,8 @@ use crate::cluster::range_lookup::RangeLookup;
 use crate::cluster::range_status::RangeStatuses;
 use crate::placement::{settle, spread};
 
-/// The only range of a new cluster. All other ranges are made by splits and get their ids from a counter.
-pub const FIRST_RANGE: RangeId = RangeId(1);
+/// The only Raft group of a new cluster. All other groups and ranges get their numbers from one counter.
+pub const FIRST_RANGE: GroupId = GroupId(1);
 /// How long an operation retries while its range is unavailable.
 const UNAVAILABLE_MAX: Duration = Duration::from_secs(10);
 /// Pause between two attempts.
@@ -47,12 +47,12 @@ impl Ranges {
         Ranges { statuses, coordinator, spare_ids: Arc::default(), wanted_ids: Arc::default() }
     }
 
-    /// An id that no range has ever had. Concurrent splits share a transaction on the counter.
-    async fn next_id(&self) -> Result<RangeId, KvError> {
+    /// An id that no Raft group or range has ever had. Concurrent splits share a transaction on the counter.
+    async fn next_id(&self) -> Result<GroupId, KvError> {
         self.wanted_ids.fetch_add(1, Ordering::Relaxed);
         let mut spare = self.spare_ids.lock().await;
         if let Some(id) = spare.next() {
-            return Ok(RangeId(id));
+            return Ok(GroupId(id));
         }
         let count = self.wanted_ids.swap(0, Ordering::Relaxed).max(1);
         let first = self.take_ids(count).await?;
@@ -61,7 +61,7 @@ impl Ranges {
     }
 
     /// The first of so many new ids. The counter is a system key and is raised in a transaction of its own.
-    async fn take_ids(&self, count: u64) -> Result<RangeId, KvError> {
+    async fn take_ids(&self, count: u64) -> Result<GroupId, KvError> {
         let taken = self.coordinator.run(TxnOptions::default(), move |txn| {
             Box::pin(async move {
                 let key = exec::next_range_key();
@@ -71,7 +71,7 @@ impl Ranges {
                     None => FIRST_RANGE.0 + 1,
                 };
                 txn.put(key, exec::encode_counter(next + count).into())?;
-                Ok(RangeId(next))
+                Ok(GroupId(next))
             })
         });
         taken.await.map_err(|error| KvError::Unavailable {
@@ -93,7 +93,7 @@ impl Ranges {
         patiently(|| async {
             // Each attempt has its own id. The range of an earlier one may have been created, and merged away since.
             let child = self.next_id().await?;
-            children.lock().push(child);
+            children.lock().push(child.home_range());
             let request = Request::Split(SplitRequest { at: at.clone(), child });
             let answer = self.coordinator.sender().send(request).await?;
             // An attempt that has failed may have created it.

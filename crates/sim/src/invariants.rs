@@ -11,7 +11,7 @@ mod upgraded;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::RangeId;
+use base::GroupId;
 use proto::RangeDescriptor;
 use storage::MemEngine;
 
@@ -33,8 +33,8 @@ pub const WHOLE_WITHIN: Duration = Duration::from_secs(60);
 type Disks<'a> = [(&'static str, &'a MemEngine)];
 
 /// The newest descriptor of each range on any disk, without ranges that were merged away.
-fn newest(disks: &Disks<'_>) -> Result<BTreeMap<RangeId, RangeDescriptor>, String> {
-    let mut newest: BTreeMap<RangeId, RangeDescriptor> = BTreeMap::new();
+fn newest(disks: &Disks<'_>) -> Result<BTreeMap<GroupId, RangeDescriptor>, String> {
+    let mut newest: BTreeMap<GroupId, RangeDescriptor> = BTreeMap::new();
     for (node, data) in disks {
         for range in replica::descriptors(*data).map_err(|error| format!("{node}: {error}"))? {
             let known = newest.entry(range.id).or_insert_with(|| range.clone());

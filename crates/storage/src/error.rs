@@ -1,6 +1,6 @@
 //! [`Error`]: why a call of an engine has failed.
 
-use base::RangeId;
+use base::GroupId;
 use proto::KvError;
 
 /// The result of an engine call.
@@ -26,11 +26,11 @@ pub enum Error {
 
 impl Error {
     /// Converts the error for the callers of a range.
-    pub fn into_kv(self, range: RangeId) -> KvError {
+    pub fn into_kv(self, group: GroupId) -> KvError {
         match self {
             Error::DiskFull => KvError::DiskFull,
             Error::Corrupt(what) => KvError::Corrupt(what),
-            Error::Io(_) | Error::Poisoned(_) => KvError::Unavailable { range, why: self.to_string() },
+            Error::Io(_) | Error::Poisoned(_) => KvError::Unavailable { range: group, why: self.to_string() },
         }
     }
 

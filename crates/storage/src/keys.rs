@@ -33,7 +33,7 @@
 //! one that continues (codes up to 7e). Among runs that continue, the longer one is less (codes ff - n).
 
 use base::encoding::{DecodeError, put_u64, take, take_u8, take_u64};
-use base::{Key, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, Span, Timestamp, TxnId};
 
 /// The size of the timestamp at the end of every key in [`Space::Mvcc`](crate::Space::Mvcc).
 pub const SUFFIX_LEN: usize = Timestamp::ENCODED_LEN;
@@ -236,15 +236,15 @@ pub enum RangeState {
 }
 
 /// The key of one state of a range.
-pub fn range_state_key(range: RangeId, state: RangeState) -> Vec<u8> {
-    let mut out = range_prefix(range);
+pub fn range_state_key(group: GroupId, state: RangeState) -> Vec<u8> {
+    let mut out = range_prefix(group);
     out.push(state as u8);
     out
 }
 
 /// The span of all state of a range in [`Space::Local`](crate::Space::Local).
-pub fn range_span(range: RangeId) -> (Vec<u8>, Vec<u8>) {
-    by_id_span(BY_RANGE, range)
+pub fn range_span(group: GroupId) -> (Vec<u8>, Vec<u8>) {
+    by_id_span(BY_RANGE, group)
 }
 
 /// The span of the state of all ranges in [`Space::Local`](crate::Space::Local).
@@ -253,30 +253,30 @@ pub fn all_ranges_span() -> (Vec<u8>, Vec<u8>) {
 }
 
 /// Decodes a key in [`all_ranges_span`] into the range and the number of the [`RangeState`].
-pub fn decode_range_state_key(mut encoded: &[u8]) -> Result<(RangeId, u8)> {
+pub fn decode_range_state_key(mut encoded: &[u8]) -> Result<(GroupId, u8)> {
     if take_u8(&mut encoded)? != BY_RANGE {
         return Err(DecodeError("this is not a key of range state"));
     }
-    let range = RangeId(take_u64(&mut encoded)?);
+    let group = GroupId(take_u64(&mut encoded)?);
     let state = take_u8(&mut encoded)?;
     if encoded.is_empty() {
-        Ok((range, state))
+        Ok((group, state))
     } else {
         Err(DecodeError("there are extra bytes after a key"))
     }
 }
 
-fn range_prefix(range: RangeId) -> Vec<u8> {
+fn range_prefix(group: GroupId) -> Vec<u8> {
     let mut out = vec![BY_RANGE];
-    put_u64(&mut out, range.0);
+    put_u64(&mut out, group.0);
     out
 }
 
-fn by_id_span(kind: u8, range: RangeId) -> (Vec<u8>, Vec<u8>) {
+fn by_id_span(kind: u8, group: GroupId) -> (Vec<u8>, Vec<u8>) {
     let mut start = vec![kind];
-    put_u64(&mut start, range.0);
+    put_u64(&mut start, group.0);
     let mut end = vec![kind];
-    match range.0.checked_add(1) {
+    match group.0.checked_add(1) {
         Some(next) => put_u64(&mut end, next),
         None => end[0] += 1,
     }
@@ -284,15 +284,15 @@ fn by_id_span(kind: u8, range: RangeId) -> (Vec<u8>, Vec<u8>) {
 }
 
 /// The key of a staged piece of a snapshot.
-pub fn staged_key(range: RangeId, number: u64) -> Vec<u8> {
-    let mut out = by_id_span(STAGED, range).0;
+pub fn staged_key(group: GroupId, number: u64) -> Vec<u8> {
+    let mut out = by_id_span(STAGED, group).0;
     put_u64(&mut out, number);
     out
 }
 
 /// The span of all staged pieces of a range's snapshot.
-pub fn staged_span(range: RangeId) -> (Vec<u8>, Vec<u8>) {
-    by_id_span(STAGED, range)
+pub fn staged_span(group: GroupId) -> (Vec<u8>, Vec<u8>) {
+    by_id_span(STAGED, group)
 }
 
 /// The span of the staged pieces of all ranges.
@@ -326,7 +326,7 @@ pub fn record_key(anchor: &[u8], txn: TxnId) -> Vec<u8> {
 }
 
 /// The key of the outcome of an attempt to merge the range `right`.
-pub fn merge_outcome_key(anchor: &[u8], right: RangeId, begun: Timestamp) -> Vec<u8> {
+pub fn merge_outcome_key(anchor: &[u8], right: GroupId, begun: Timestamp) -> Vec<u8> {
     let mut out = user_key(&[MERGE], anchor, 8 + SUFFIX_LEN);
     put_u64(&mut out, right.0);
     out.extend_from_slice(&begun.to_bytes());
@@ -336,7 +336,7 @@ pub fn merge_outcome_key(anchor: &[u8], right: RangeId, begun: Timestamp) -> Vec
 /// In place of [`RangeState::Mergeable`] for a guest of a Raft group, by its first key. It lies among the outcomes of
 /// merges, where no attempt has the range 0. Since cluster version 8.
 pub fn mergeable_guest_key(start: &[u8]) -> Vec<u8> {
-    merge_outcome_key(start, RangeId(0), Timestamp::ZERO)
+    merge_outcome_key(start, GroupId(0), Timestamp::ZERO)
 }
 
 /// The key of the mark that says that a key has an intent.
@@ -456,45 +456,45 @@ pub fn node_states_end() -> Vec<u8> {
 }
 
 /// The key of one Raft state of a range.
-pub fn raft_state_key(range: RangeId, state: RaftState) -> Vec<u8> {
-    let mut out = range_prefix(range);
+pub fn raft_state_key(group: GroupId, state: RaftState) -> Vec<u8> {
+    let mut out = range_prefix(group);
     out.push(state as u8);
     out
 }
 
 /// The key of a log entry.
-pub fn entry_key(range: RangeId, index: u64) -> Vec<u8> {
-    let mut out = range_prefix(range);
+pub fn entry_key(group: GroupId, index: u64) -> Vec<u8> {
+    let mut out = range_prefix(group);
     out.push(ENTRY);
     put_u64(&mut out, index);
     out
 }
 
 /// The span of the log entries of a range with an index in `[from, to)`.
-pub fn entry_span(range: RangeId, from: u64, to: u64) -> (Vec<u8>, Vec<u8>) {
-    (entry_key(range, from), entry_key(range, to))
+pub fn entry_span(group: GroupId, from: u64, to: u64) -> (Vec<u8>, Vec<u8>) {
+    (entry_key(group, from), entry_key(group, to))
 }
 
 /// Decodes the range and the index from the key of a log entry.
-pub fn decode_entry_key(mut encoded: &[u8]) -> Result<(RangeId, u64)> {
+pub fn decode_entry_key(mut encoded: &[u8]) -> Result<(GroupId, u64)> {
     if take_u8(&mut encoded)? != BY_RANGE {
         return Err(DecodeError("this is not a key of a log entry"));
     }
-    let range = RangeId(take_u64(&mut encoded)?);
+    let group = GroupId(take_u64(&mut encoded)?);
     if take_u8(&mut encoded)? != ENTRY {
         return Err(DecodeError("this is not a key of a log entry"));
     }
     let index = take_u64(&mut encoded)?;
     if encoded.is_empty() {
-        Ok((range, index))
+        Ok((group, index))
     } else {
         Err(DecodeError("there are extra bytes after a key"))
     }
 }
 
 /// The span of all Raft state of a range in [`Space::Log`](crate::Space::Log).
-pub fn log_span(range: RangeId) -> (Vec<u8>, Vec<u8>) {
-    by_id_span(BY_RANGE, range)
+pub fn log_span(group: GroupId) -> (Vec<u8>, Vec<u8>) {
+    by_id_span(BY_RANGE, group)
 }
 
 #[cfg(test)]
@@ -592,13 +592,13 @@ mod tests {
         let (start, end) = intent_marks_span(&Span::all());
         assert!(record < start || end <= record, "a scan for intents does not read records");
         assert_eq!(decode_beside(&intent_mark_key(b"")), Ok(Beside::IntentMark(Key::MIN)));
-        assert_eq!(decode_entry_key(&entry_key(RangeId(3), 9)), Ok((RangeId(3), 9)));
-        let key = range_state_key(RangeId(u64::MAX), RangeState::Applied);
-        assert_eq!(decode_range_state_key(&key), Ok((RangeId(u64::MAX), 2)));
-        let (start, end) = range_span(RangeId(u64::MAX));
+        assert_eq!(decode_entry_key(&entry_key(GroupId(3), 9)), Ok((GroupId(3), 9)));
+        let key = range_state_key(GroupId(u64::MAX), RangeState::Applied);
+        assert_eq!(decode_range_state_key(&key), Ok((GroupId(u64::MAX), 2)));
+        let (start, end) = range_span(GroupId(u64::MAX));
         assert!(start <= key && key < end);
-        let (start, end) = log_span(RangeId(3));
-        assert!(start < entry_key(RangeId(3), u64::MAX) && entry_key(RangeId(3), u64::MAX) < end);
-        assert!(raft_state_key(RangeId(3), RaftState::Purged) < entry_key(RangeId(3), 0));
+        let (start, end) = log_span(GroupId(3));
+        assert!(start < entry_key(GroupId(3), u64::MAX) && entry_key(GroupId(3), u64::MAX) < end);
+        assert!(raft_state_key(GroupId(3), RaftState::Purged) < entry_key(GroupId(3), 0));
     }
 }

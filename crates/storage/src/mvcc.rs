@@ -35,7 +35,7 @@ mod version;
 mod walk;
 pub mod write;
 
-use base::{Key, RangeId, Timestamp, TxnId};
+use base::{GroupId, Key, Timestamp, TxnId};
 use proto::{Intent, KvError};
 
 pub use dead_spans::{DeadSpans, Survey, check_whole_dead_spans};
@@ -98,9 +98,9 @@ pub enum ReadError {
 
 impl ReadError {
     /// Converts the error for the callers of a range.
-    pub fn into_kv(self, range: RangeId) -> KvError {
+    pub fn into_kv(self, group: GroupId) -> KvError {
         match self {
-            ReadError::Engine(e) => e.into_kv(range),
+            ReadError::Engine(e) => e.into_kv(group),
             ReadError::Uncertain { key, at } => KvError::Uncertain { key, at },
             ReadError::Intents(intents) => KvError::Intents(intents),
         }

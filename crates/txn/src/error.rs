@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::memory::OutOfMemory;
-use base::{Key, RangeId, Timestamp, TxnId};
+use base::{GroupId, Key, Timestamp, TxnId};
 use proto::KvError;
 use proto::error::Class;
 
@@ -145,7 +145,7 @@ impl Error {
             KvError::RangeChanged { .. } | KvError::NotLeader { .. } => {
                 Error::Unavailable { waited, why: "the ranges of the keys keep changing".into() }
             }
-            KvError::Unavailable { range: RangeId(0), why } => Error::Unavailable { waited, why },
+            KvError::Unavailable { range: GroupId(0), why } => Error::Unavailable { waited, why },
             KvError::Unavailable { range, why } => {
                 Error::Unavailable { waited, why: format!("range {}: {why}", range.0) }
             }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::ContextGuard;
 use super::breakdown::Breakdown;
 use super::kind::Kind;
-use crate::{NodeId, RangeId};
+use crate::{GroupId, NodeId};
 
 /// A recording keeps this many spans. Later ones only count in its [`Breakdown`].
 pub(super) const SPANS_MAX: usize = 512;
@@ -30,7 +30,7 @@ pub struct SpanRecord {
     pub end: u64,
     /// For a request: its name, its range, and the node that it goes to. The gateway knows these.
     #[serde(skip)]
-    pub request: Option<(&'static str, RangeId, NodeId)>,
+    pub request: Option<(&'static str, GroupId, NodeId)>,
 }
 
 /// A recording that has ended.
@@ -199,12 +199,12 @@ impl SpanGuard {
     }
 
     /// Says which request it is about.
-    pub fn set_request(&self, name: &'static str, range: RangeId, node: NodeId) {
+    pub fn set_request(&self, name: &'static str, group: GroupId, node: NodeId) {
         let Some(Open { context, .. }) = self.0.as_deref() else { return };
         if let Some(recorded) = &mut *context.shared.state.lock()
             && let Some(span) = context.span.and_then(|index| recorded.spans.get_mut(index as usize))
         {
-            span.request = Some((name, range, node));
+            span.request = Some((name, group, node));
         }
     }
 }

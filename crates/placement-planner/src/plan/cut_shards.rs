@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 use catalog::Place;
 
 use super::RangeView;
@@ -24,7 +24,7 @@ impl Draft<'_> {
     /// Keeps the later goals from moving single parts of a shard, unless the nodes differ by more than twice its size.
     /// A shard that is larger than the share of a node is spread too.
     pub(super) fn hold_cut_shards(&mut self) {
-        let mut shards: BTreeMap<Span, Vec<RangeId>> = BTreeMap::new();
+        let mut shards: BTreeMap<Span, Vec<GroupId>> = BTreeMap::new();
         for (id, range) in &self.ranges {
             if let Some(shard) = shard_of(range) {
                 shards.entry(shard).or_default().push(*id);

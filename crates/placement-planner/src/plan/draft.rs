@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 
 use super::{Capacity, Change, FITS_UP_TO, Move, NodeView, RangeView, Reason, View};
 use crate::fit::{self, Misfit};
@@ -18,14 +18,14 @@ const NEGLIGIBLE: f64 = 1e-4;
 /// The placement as it will be after the moves that were begun or planned.
 pub(super) struct Draft<'v> {
     pub nodes: &'v BTreeMap<NodeId, NodeView>,
-    pub ranges: BTreeMap<RangeId, RangeView>,
+    pub ranges: BTreeMap<GroupId, RangeView>,
     pub capacity: Capacity,
     /// Ranges that have no other move.
-    pub free: BTreeSet<RangeId>,
+    pub free: BTreeSet<GroupId>,
     /// Ranges with a home that have no move, and a voter on a silent node. Only their leadership may move.
-    pub degraded: BTreeSet<RangeId>,
+    pub degraded: BTreeSet<GroupId>,
     /// Ranges that are to come together for a join. They do not move for sizes, because the join would move them back.
-    pub joining: BTreeSet<RangeId>,
+    pub joining: BTreeSet<GroupId>,
     /// The size of all replicas of a node.
     stored: BTreeMap<NodeId, u64>,
     /// The cores that the process of a node uses.
@@ -118,7 +118,7 @@ impl<'v> Draft<'v> {
     }
 
     /// Plans a move.
-    pub fn add(&mut self, id: RangeId, change: Change, reason: Reason) {
+    pub fn add(&mut self, id: GroupId, change: Change, reason: Reason) {
         let Some(range) = self.ranges.get(&id) else { return };
         let mut via = None;
         if matches!(change, Change::Replica { from, .. } if from == range.leader) {
@@ -132,7 +132,7 @@ impl<'v> Draft<'v> {
     }
 
     /// The ranges that have no move yet.
-    pub fn free_ranges(&self) -> impl Iterator<Item = (RangeId, &RangeView)> {
+    pub fn free_ranges(&self) -> impl Iterator<Item = (GroupId, &RangeView)> {
         self.free.iter().filter_map(|id| Some((*id, self.ranges.get(id)?)))
     }
 

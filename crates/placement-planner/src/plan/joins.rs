@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 
 use super::draft::Draft;
 use super::{Change, RangeView, Reason, View};
@@ -18,7 +18,7 @@ impl View {
     }
 
     /// Whether a range must not move for a join, because of a trial or of its clients.
-    pub fn stays_for_joins(&self, id: RangeId) -> bool {
+    pub fn stays_for_joins(&self, id: GroupId) -> bool {
         self.ranges.get(&id).is_some_and(|range| range.is_tried || (range.is_busy() && range.is_with_clients))
     }
 }
@@ -29,7 +29,7 @@ impl Draft<'_> {
     pub(super) fn join_raft_groups(&mut self, view: &View, may_move: bool) {
         for groups in &view.joins {
             let Some(host) = groups.first().and_then(|id| self.ranges.get(id)).cloned() else { continue };
-            let mut places: BTreeMap<(NodeId, BTreeSet<NodeId>), Vec<RangeId>> = BTreeMap::new();
+            let mut places: BTreeMap<(NodeId, BTreeSet<NodeId>), Vec<GroupId>> = BTreeMap::new();
             let mut coming = Vec::new();
             self.joining.extend(groups.iter().filter(|id| !view.stays_for_joins(**id)));
             for &id in groups {
@@ -51,7 +51,7 @@ impl Draft<'_> {
                 coming.extend([id, groups[0]]);
             }
             for together in places.values().filter(|together| together.len() > 1) {
-                let free: Vec<RangeId> = together.iter().copied().filter(|id| self.free.remove(id)).collect();
+                let free: Vec<GroupId> = together.iter().copied().filter(|id| self.free.remove(id)).collect();
                 for pair in free.as_chunks::<2>().0.iter().take(JOINS_MAX.saturating_sub(self.merges)) {
                     let generation = self.ranges[&pair[1]].generation;
                     self.add(pair[0], Change::Join { right: pair[1], generation }, Reason::Join);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use base::{Key, NodeId, RangeId};
+use base::{Key, NodeId, GroupId};
 
 use super::draft::Draft;
 use super::{Change, RangeView, Reason};
@@ -65,14 +65,14 @@ impl Draft<'_> {
     /// by more than `slack` even without it. A set has one leaseholder. `can` says which ranges may go to which nodes.
     fn best_transfer(
         &self,
-        sets: &[Vec<RangeId>],
+        sets: &[Vec<GroupId>],
         amount: impl Fn(&RangeView) -> f64,
         slack: impl Fn(f64) -> f64,
         can: impl Fn(&RangeView, NodeId) -> bool,
-    ) -> Option<(Vec<RangeId>, NodeId)> {
+    ) -> Option<(Vec<GroupId>, NodeId)> {
         let led = self.led(&amount);
         let slack = slack(led.values().sum::<f64>() / led.len().max(1) as f64);
-        let mut best: Option<(f64, &Vec<RangeId>, NodeId)> = None;
+        let mut best: Option<(f64, &Vec<GroupId>, NodeId)> = None;
         for ids in sets {
             let ranges: Vec<&RangeView> = ids.iter().filter_map(|id| self.ranges.get(id)).collect();
             let Some(here) = ranges.first().and_then(|range| led.get(&range.leader)) else { continue };
@@ -93,14 +93,14 @@ impl Draft<'_> {
         best.map(|(_, ids, to)| (ids.clone(), to))
     }
 
-    fn transfer_all(&mut self, ids: Vec<RangeId>, to: NodeId, reason: Reason) {
+    fn transfer_all(&mut self, ids: Vec<GroupId>, to: NodeId, reason: Reason) {
         for id in ids {
             self.add(id, Change::Leader { to }, reason);
         }
     }
 
     /// Each free and busy range that is `chosen`, as a set of its own.
-    fn busy_ranges(&self, chosen: impl Fn(&RangeView) -> bool) -> Vec<Vec<RangeId>> {
+    fn busy_ranges(&self, chosen: impl Fn(&RangeView) -> bool) -> Vec<Vec<GroupId>> {
         let busy = self.free_ranges().filter(|(_, range)| range.is_busy() && chosen(range));
         busy.map(|(id, _)| vec![id]).collect()
     }
@@ -137,7 +137,7 @@ impl Draft<'_> {
     }
 
     /// The parties without the first range.
-    fn movable_parties(&self) -> Vec<Vec<RangeId>> {
+    fn movable_parties(&self) -> Vec<Vec<GroupId>> {
         let mut parties = self.parties();
         parties.retain(|ids| !ids.iter().filter_map(|id| self.ranges.get(id)).any(is_planner));
         parties
@@ -172,7 +172,7 @@ impl Draft<'_> {
         let is_uneven = |from: f64, to: f64| from - to - 1.0 > slack;
         // The ranges whose leadership can go from one node to another.
         let least = led.values().copied().fold(f64::MAX, f64::min);
-        let mut movable: BTreeMap<(NodeId, NodeId), VecDeque<RangeId>> = BTreeMap::new();
+        let mut movable: BTreeMap<(NodeId, NodeId), VecDeque<GroupId>> = BTreeMap::new();
         if led.values().any(|count| is_uneven(*count, least)) {
             let can_move = |range: &RangeView| {
                 !range.is_busy() && !must_stay(range) && !is_planner(range) && range.group.is_none()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use base::RangeId;
+use base::GroupId;
 
 use super::draft::Draft;
 use super::leaders::is_planner;
@@ -30,8 +30,8 @@ fn should_merge(left: &RangeView, right: &RangeView) -> bool {
 
 impl Draft<'_> {
     /// A pair whose merge has `failed` stays where it is, and waits for its next attempt.
-    pub(super) fn merge_small_ranges(&mut self, failed: &BTreeSet<RangeId>) {
-        let mut all: Vec<(&RangeId, &RangeView)> = self.ranges.iter().collect();
+    pub(super) fn merge_small_ranges(&mut self, failed: &BTreeSet<GroupId>) {
+        let mut all: Vec<(&GroupId, &RangeView)> = self.ranges.iter().collect();
         all.sort_by_key(|(_, range)| &range.span.start);
         // Also ranges that have a move, so that the pairs stay the same from plan to plan.
         let (mut pairs, mut rest) = (Vec::new(), all.as_slice());
@@ -63,7 +63,7 @@ impl Draft<'_> {
     }
 
     /// What must change next for a merge; `None` if the ranges cannot come together.
-    fn next_step(&self, left_id: RangeId, right_id: RangeId) -> Option<(RangeId, Change)> {
+    fn next_step(&self, left_id: GroupId, right_id: GroupId) -> Option<(GroupId, Change)> {
         let (left, right) = (self.ranges.get(&left_id)?, self.ranges.get(&right_id)?);
         // The smaller range moves, but never the first one: the next planner would not know why, and move it back.
         let left_moves = left.bytes < right.bytes && !is_planner(left);

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 
 use super::leaders::is_planner;
 use super::targets::can_join;
@@ -21,7 +21,7 @@ const DIVIDED_MIN: f64 = 0.5;
 const WRITES_MIN: f64 = 0.3;
 
 /// One range in place of such neighbours, if there are any that are not `barred`.
-pub fn propose(view: &View, ties: &Ties, barred: &BTreeSet<RangeId>) -> Option<Target> {
+pub fn propose(view: &View, ties: &Ties, barred: &BTreeSet<GroupId>) -> Option<Target> {
     if !view.ranges.values().any(|range| range.is_busy() && is_divided(range)) {
         return None;
     }
@@ -59,11 +59,11 @@ fn is_divided(range: &RangeView) -> bool {
 }
 
 /// Whether divided commits are much of the work of these ranges, and most of them would be whole in one range.
-fn gains(run: &[(RangeId, &RangeView)], ties: &Ties) -> bool {
+fn gains(run: &[(GroupId, &RangeView)], ties: &Ties) -> bool {
     let sum = |of: fn(Cost) -> f64| run.iter().map(|(_, range)| of(range.cost())).sum::<f64>();
-    let ids: BTreeSet<RangeId> = run.iter().map(|(id, _)| *id).collect();
+    let ids: BTreeSet<GroupId> = run.iter().map(|(id, _)| *id).collect();
     let tied = |ends: usize| -> f64 {
-        let inside = |id: &RangeId| usize::from(ids.contains(id));
+        let inside = |id: &GroupId| usize::from(ids.contains(id));
         ties.0.iter().filter(|((a, b), _)| inside(a) + inside(b) == ends).map(|(_, rate)| *rate).sum()
     };
     let writes = sum(|cost| cost.writes);

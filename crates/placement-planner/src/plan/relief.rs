@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use proto::SpanSet;
 
 use super::draft::Draft;
@@ -52,7 +52,7 @@ pub fn is_needed(view: &View) -> bool {
 }
 
 /// The ranges that [`propose`] may split, if it gets their slicers.
-pub fn split_candidates(view: &View, barred: &BTreeSet<RangeId>) -> Vec<RangeId> {
+pub fn split_candidates(view: &View, barred: &BTreeSet<GroupId>) -> Vec<GroupId> {
     let finest = lead_per_node(view) / f64::from(PARTS_PER_NODE_MAX);
     let mut all = candidates(view, barred);
     all.retain(|(_, range)| {
@@ -62,7 +62,7 @@ pub fn split_candidates(view: &View, barred: &BTreeSet<RangeId>) -> Vec<RangeId>
 }
 
 /// The ranges that should change; none if that would gain too little. `barred` ones stay as they are.
-pub fn propose(view: &View, slicers: &BTreeMap<RangeId, Slicer>, barred: &BTreeSet<RangeId>) -> Vec<Target> {
+pub fn propose(view: &View, slicers: &BTreeMap<GroupId, Slicer>, barred: &BTreeSet<GroupId>) -> Vec<Target> {
     let rules = Draft::new(view);
     let mut ranges = candidates(view, barred);
     ranges.retain(|(_, range)| range.voters.iter().all(|node| rules.rank(range, *node) != usize::MAX));
@@ -73,7 +73,7 @@ pub fn propose(view: &View, slicers: &BTreeMap<RangeId, Slicer>, barred: &BTreeS
     let with_splits = (1..=PARTS_PER_NODE_MAX).map(|parts_per_node| (ARRIVALS_MAX, parts_per_node));
     for (arrivals_max, parts_per_node) in [(0, 0), (ARRIVALS_MAX, 0)].into_iter().chain(with_splits) {
         let part_cost = lead_per_node(view) / f64::from(parts_per_node.max(1));
-        let mut pieces: Vec<(RangeId, RangeView)> = Vec::new();
+        let mut pieces: Vec<(GroupId, RangeView)> = Vec::new();
         let (mut split_writes, mut divided) = (0.0, 0.0);
         for &(id, range) in &ranges {
             let slicer = slicers.get(&id).filter(|_| parts_per_node > 0);
@@ -127,7 +127,7 @@ fn part_count(range: &RangeView, part_cost: f64) -> usize {
 }
 
 /// The costliest ranges of the nodes that are busier than the average.
-fn candidates<'v>(view: &'v View, barred: &BTreeSet<RangeId>) -> Vec<(RangeId, &'v RangeView)> {
+fn candidates<'v>(view: &'v View, barred: &BTreeSet<GroupId>) -> Vec<(GroupId, &'v RangeView)> {
     let mean = mean_utilization(view);
     let mut all: Vec<_> = view.ranges.iter().map(|(id, range)| (*id, range)).collect();
     all.retain(|(id, range)| {
@@ -169,7 +169,7 @@ fn with_keys(range: &RangeView, keys: SpanSet) -> RangeView {
 }
 
 /// PL2: neighbouring parts of a range that would lie on the same nodes are not split from each other.
-fn targets(view: &View, mut pieces: Vec<(RangeId, RangeView)>) -> Vec<Target> {
+fn targets(view: &View, mut pieces: Vec<(GroupId, RangeView)>) -> Vec<Target> {
     pieces.sort_by(|a, b| a.1.span.start.cmp(&b.1.span.start));
     pieces.dedup_by(|(id, piece), (left_id, left)| {
         let may_share = piece.guests.is_empty() || view.may_share(left);
@@ -179,7 +179,7 @@ fn targets(view: &View, mut pieces: Vec<(RangeId, RangeView)>) -> Vec<Target> {
         }
         joins
     });
-    let changed = |(id, piece): &(RangeId, RangeView)| {
+    let changed = |(id, piece): &(GroupId, RangeView)| {
         let (now, mut target) =
             (Target::of(view.ranges.get(id)?, Reason::Full), Target::of(piece, Reason::Full));
         target.is_shared |= now.is_shared;
@@ -236,7 +236,7 @@ impl<'d> Forecast<'d> {
 
     /// Spreads the leaderships as if followers cost nothing, and then the followers. All parts of a range begin on the
     /// same nodes. With both at once, those would end with followers only, and others with two leaderships.
-    fn deal_out(&mut self, pieces: &mut [(RangeId, RangeView)]) {
+    fn deal_out(&mut self, pieces: &mut [(GroupId, RangeView)]) {
         let costs: Vec<Cost> = pieces.iter().map(|(_, piece)| piece.cost()).collect();
         for ((_, piece), cost) in pieces.iter_mut().zip(&costs) {
             self.set_cost(piece, Cost { writes: 0.0, ..*cost });
@@ -257,7 +257,7 @@ impl<'d> Forecast<'d> {
         range.cost = Some(cost);
     }
 
-    fn even_out(&mut self, pieces: &mut [(RangeId, RangeView)], moves_leaders: bool) {
+    fn even_out(&mut self, pieces: &mut [(GroupId, RangeView)], moves_leaders: bool) {
         for _ in 0..SWEEPS {
             let mut has_moved = false;
             for (_, piece) in pieces.iter_mut() {

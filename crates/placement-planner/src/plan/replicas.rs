@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use base::{NodeId, RangeId};
+use base::{NodeId, GroupId};
 
 use super::draft::{Draft, REPLICA_COST, weight};
 use super::{Change, RangeView, Reason};
@@ -75,7 +75,7 @@ impl Draft<'_> {
     }
 
     /// The move that brings the two most different nodes closest together.
-    fn next_for_size(&self) -> Option<(RangeId, NodeId, NodeId)> {
+    fn next_for_size(&self) -> Option<(GroupId, NodeId, NodeId)> {
         let staying: Vec<NodeId> = self.staying().collect();
         let average =
             staying.iter().map(|node| self.stored(*node)).sum::<u64>() / staying.len().max(1) as u64;
@@ -91,7 +91,7 @@ impl Draft<'_> {
         }
         pairs.sort_by_key(|(more, from, to)| (Reverse(*more), *from, *to));
         pairs.into_iter().find_map(|(more, from, to)| {
-            let fits = |(id, range): &(RangeId, &RangeView)| {
+            let fits = |(id, range): &(GroupId, &RangeView)| {
                 // Beside other moves, only those that no later one will have to correct.
                 let half = weight(range) / 2;
                 let is_clear = self.stored(from) >= average + half && self.stored(to) + half <= average;

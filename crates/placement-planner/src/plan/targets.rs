@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, RangeId, Span};
 use proto::SpanSet;
 
 use super::draft::Draft;
@@ -29,7 +29,7 @@ pub struct Target {
 /// A split or a leave.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Division {
-    /// What is divided, or the guest that leaves.
+    /// The guest that leaves, or else the home range of the group that is divided.
     pub range: RangeId,
     /// How.
     pub cut: Cut,
@@ -47,7 +47,7 @@ pub enum Cut {
 }
 
 /// The keys of a range, with its Raft group.
-type Located<'v> = (&'v Span, RangeId, &'v RangeView);
+type Located<'v> = (&'v Span, GroupId, &'v RangeView);
 
 impl Target {
     /// A range as it is.
@@ -62,7 +62,7 @@ impl Target {
     }
 
     /// The Raft groups that have keys of this target, in the order of these keys.
-    fn groups<'v>(&self, located: &[Located<'v>]) -> Vec<(RangeId, &'v RangeView)> {
+    fn groups<'v>(&self, located: &[Located<'v>]) -> Vec<(GroupId, &'v RangeView)> {
         let within = self.keys.spans().iter().flat_map(|span| {
             let rest = &located[located.partition_point(|(other, ..)| other.end <= span.start)..];
             &rest[..rest.partition_point(|(other, ..)| other.start < span.end)]
@@ -86,7 +86,7 @@ impl Target {
     }
 
     /// What makes one of two groups with its keys, once they are on the same nodes.
-    fn union(&self, view: &View, left: &RangeView, (id, right): (RangeId, &RangeView)) -> Option<Change> {
+    fn union(&self, view: &View, left: &RangeView, (id, right): (GroupId, &RangeView)) -> Option<Change> {
         let generation = right.generation;
         if self.is_shared || !left.guests.is_empty() || !right.guests.is_empty() {
             let fits = view.may_share(left) && view.may_share(right) && left.zone == right.zone;
@@ -110,7 +110,7 @@ pub fn can_join(left: &RangeView, right: &RangeView, bytes: u64) -> bool {
 
 impl View {
     /// The ranges in the order of their keys.
-    pub fn ordered(&self) -> Vec<(RangeId, &RangeView)> {
+    pub fn ordered(&self) -> Vec<(GroupId, &RangeView)> {
         let mut all: Vec<_> = self.ranges.iter().map(|(id, range)| (*id, range)).collect();
         all.sort_by(|a, b| a.1.span.start.cmp(&b.1.span.start));
         all
@@ -126,7 +126,7 @@ impl View {
     }
 
     /// The ranges that have keys of these targets.
-    pub fn ranges_of(&self, targets: &[Target]) -> BTreeSet<RangeId> {
+    pub fn ranges_of(&self, targets: &[Target]) -> BTreeSet<GroupId> {
         let located = self.located();
         targets.iter().flat_map(|target| target.groups(&located)).map(|(id, _)| id).collect()
     }
@@ -138,9 +138,9 @@ impl View {
         }
         let (located, mut all) = (self.located(), Vec::new());
         for target in self.targets.iter().rev() {
-            for (range, group) in target.groups(&located) {
+            for (id, group) in target.groups(&located) {
                 all.extend(target.cut(group).map(|cut| Division {
-                    range,
+                    range: id.home_range(),
                     cut,
                     reason: target.reason.text(),
                 }));
@@ -174,7 +174,7 @@ impl Draft<'_> {
         }
         let located = view.located();
         for target in &view.targets {
-            let mut arrived: Option<(RangeId, &RangeView)> = None;
+            let mut arrived: Option<(GroupId, &RangeView)> = None;
             for (id, range) in target.groups(&located) {
                 if !self.free.remove(&id) || !range.spans().all(|span| target.keys.covers(span)) {
                     continue;

@@ -54,7 +54,7 @@ fn cluster(nodes: &[&str], mut ranges: Vec<RangeView>) -> View {
     }
     View {
         nodes: (1..).map(NodeId).zip(nodes.iter().map(|locality| node(locality))).collect(),
-        ranges: (1..).map(RangeId).zip(ranges).collect(),
+        ranges: (1..).map(GroupId).zip(ranges).collect(),
         complete: true,
         range_load: 2_500.0,
         ..View::default()
@@ -98,8 +98,8 @@ fn execute(view: &mut View, step: &Move) {
 }
 
 /// Carries out a split or a leave. The new range gets this id.
-fn divide(view: &mut View, division: Division, child: RangeId) {
-    let left = view.ranges.get_mut(&division.range).expect("the range exists");
+fn divide(view: &mut View, division: Division, child: GroupId) {
+    let left = view.ranges.get_mut(&division.range.founded_group()).expect("the range exists");
     let leaving = match division.cut {
         Cut::At(at) => Span::new(at, left.span.end.clone()).into(),
         Cut::Leave(keys) => keys,
@@ -308,9 +308,9 @@ fn small_and_quiet_neighbours_are_brought_together_and_merged() {
 fn a_pair_whose_merge_has_failed_stays_together_and_holds_up_no_other() {
     let small = |mergeable| RangeView { quiet: true, mergeable, ..range(&[1, 2, 3], 1, MIB) };
     let mut view = cluster(&[""; 5], (0..8).map(|n| small(n % 2 == 1)).collect());
-    view.failed_merges = [2, 4, 6].map(RangeId).into();
+    view.failed_merges = [2, 4, 6].map(GroupId).into();
     let moves: Vec<_> = plan(&view).into_iter().map(|step| (step.range, step.change)).collect();
-    assert_eq!(moves, [(RangeId(7), Change::Merge { right: RangeId(8), generation: 1 })]);
+    assert_eq!(moves, [(GroupId(7), Change::Merge { right: GroupId(8), generation: 1 })]);
 }
 
 #[test]
@@ -318,10 +318,10 @@ fn the_planner_stays_where_it_is_for_a_merge() {
     let small =
         |leader, bytes| RangeView { quiet: true, mergeable: true, ..range(&[1, 2, 3], leader, bytes) };
     let mut view = cluster(&[""; 3], vec![small(1, MIB), small(2, 2 * MIB)]);
-    view.ranges.get_mut(&RangeId(1)).expect("the first range").span.start = Key::MIN;
+    view.ranges.get_mut(&GroupId(1)).expect("the first range").span.start = Key::MIN;
     let moves: Vec<_> = settle(&mut view).into_iter().map(|step| (step.range, step.change)).collect();
-    let merge = Change::Merge { right: RangeId(2), generation: 1 };
-    assert_eq!(moves, [(RangeId(2), Change::Leader { to: NodeId(1) }), (RangeId(1), merge)]);
+    let merge = Change::Merge { right: GroupId(2), generation: 1 };
+    assert_eq!(moves, [(GroupId(2), Change::Leader { to: NodeId(1) }), (GroupId(1), merge)]);
 }
 
 #[test]
@@ -385,7 +385,7 @@ fn generated_clusters_settle() {
             let groups = 1 + below(8);
             view.range_load = (500 + below(5_000)) as f64;
             for range in view.ranges.values_mut() {
-                let group = RangeId(below(groups));
+                let group = GroupId(below(groups));
                 range.group = (below(3) > 0).then_some(group);
             }
         }

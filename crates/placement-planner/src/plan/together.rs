@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use base::{NodeId, RangeId};
+use base::{NodeId, GroupId};
 
 use super::draft::Draft;
 use super::leaders::{is_planner, load, must_stay};
@@ -25,8 +25,8 @@ impl Draft<'_> {
 
     /// The node that can lead most of these ranges, if that is more than one, and those that it does not lead yet.
     /// Among equals it is the one that needs the fewest moves, so nothing moves without a gain.
-    fn best_home(&self, ids: &[RangeId]) -> Option<(NodeId, Vec<RangeId>)> {
-        let ranges: Vec<(RangeId, &RangeView)> =
+    fn best_home(&self, ids: &[GroupId]) -> Option<(NodeId, Vec<GroupId>)> {
+        let ranges: Vec<(GroupId, &RangeView)> =
             ids.iter().filter_map(|id| Some((*id, self.ranges.get(id)?))).collect();
         if ranges.windows(2).all(|pair| pair[0].1.leader == pair[1].1.leader) {
             return None;
@@ -52,13 +52,13 @@ impl Draft<'_> {
     }
 
     /// GR4: the ranges of one group that one node leads. Later goals move such a party only as a whole.
-    pub(super) fn parties(&self) -> Vec<Vec<RangeId>> {
+    pub(super) fn parties(&self) -> Vec<Vec<GroupId>> {
         self.grouped_by(|range| Some(range.leader))
     }
 
     /// The groups, divided by `key`. Without those parts of which a range is not free to move.
-    fn grouped_by(&self, key: impl Fn(&RangeView) -> Option<NodeId>) -> Vec<Vec<RangeId>> {
-        let mut parts: BTreeMap<(RangeId, Option<NodeId>), Vec<RangeId>> = BTreeMap::new();
+    fn grouped_by(&self, key: impl Fn(&RangeView) -> Option<NodeId>) -> Vec<Vec<GroupId>> {
+        let mut parts: BTreeMap<(GroupId, Option<NodeId>), Vec<GroupId>> = BTreeMap::new();
         for (id, range) in &self.ranges {
             if let Some(group) = range.group {
                 parts.entry((group, key(range))).or_default().push(*id);

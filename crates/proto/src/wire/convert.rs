@@ -1,6 +1,6 @@
 //! Conversions between records and their messages.
 
-use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
 
 use super::{Durable, pb};
 use crate::raft_group::{GroupedRange, RaftGroup};
@@ -62,7 +62,7 @@ impl Durable for RangeDescriptor {
         let span = span_from(message.span.ok_or("its span is missing")?);
         let ranges = Some(ranges_from(message.ranges)?).filter(|ranges| !ranges.is_empty());
         Ok(RangeDescriptor {
-            id: RangeId(message.id),
+            id: GroupId(message.id),
             raft_group: ranges.map(|ranges| RaftGroup::decoded(ranges, &span)).transpose()?,
             span,
             replicas: message

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -17,7 +17,7 @@ const IS_GROUPED: u64 = 1 << 63;
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "RangeDescriptor")]
 pub(crate) struct SentDescriptor {
-    id: RangeId,
+    id: GroupId,
     span: Span,
     replicas: Vec<ReplicaDescriptor>,
     generation: Generation,

@@ -61,7 +61,7 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
-    use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
+    use base::{GroupId, Key, NodeId, ProcessId, Span, Timestamp, TxnId};
     use bytes::Bytes;
     use datum::{Batch, Datum, RowLayout};
     use sql_eval::Program;
@@ -125,7 +125,7 @@ mod tests {
         assert_eq!(format!("{back:?}"), format!("{answer:?}"));
         let refused = KvError::Eval(datum::Error::new("23505", "duplicate").detail("Key (a)=(1)."));
         assert_eq!(decode::<KvError>(&encode(&refused)), Ok(refused));
-        let not_leader = KvError::NotLeader { range: RangeId(4), hint: Some(NodeId(2)) };
+        let not_leader = KvError::NotLeader { range: GroupId(4), hint: Some(NodeId(2)) };
         assert_eq!(decode::<KvError>(&encode(&not_leader)), Ok(not_leader));
         assert_eq!(decode::<Key>(&encode(&Key::MAX)), Ok(Key::MAX));
     }

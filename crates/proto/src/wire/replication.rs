@@ -5,7 +5,7 @@ use std::fmt;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use base::{Key, NodeId, RangeId, Timestamp};
+use base::{GroupId, Key, NodeId, Timestamp};
 use bytes::Bytes;
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -93,9 +93,9 @@ pub struct Split {
 
 impl Split {
     /// Whether it divides the Raft group with this id.
-    pub fn fits(&self, range: RangeId) -> bool {
+    pub fn fits(&self, group: GroupId) -> bool {
         let Split { left, right } = self;
-        left.id == range && right.id != range && !left.shares_keys(right)
+        left.id == group && right.id != group && !left.shares_keys(right)
     }
 }
 
@@ -414,7 +414,7 @@ impl Entry {
 
 #[cfg(test)]
 mod tests {
-    use base::{ProcessId, RangeId, Span, TxnId};
+    use base::{GroupId, ProcessId, Span, TxnId};
 
     use super::*;
     use crate::records::ReplicaDescriptor;
@@ -425,7 +425,7 @@ mod tests {
 
     fn split() -> Box<Split> {
         let side = |id, start: &'static [u8], end: &'static [u8]| RangeDescriptor {
-            id: RangeId(id),
+            id: GroupId(id),
             span: Span::new(Key::from(start), Key::from(end)),
             replicas: vec![ReplicaDescriptor { node: NodeId(1), voter: false }],
             generation: 3,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, NodeId, ProcessId, Span, Timestamp, TxnId};
 use bytes::Bytes;
 
 use super::replication::{
@@ -107,7 +107,7 @@ fn records_are_decoded_as_they_were() {
     records().iter().for_each(check);
     check(&RangeDescriptor {
         raft_group: None,
-        id: RangeId(7),
+        id: GroupId(7),
         span: span(),
         replicas: vec![
             ReplicaDescriptor { node: NodeId(1), voter: true },
@@ -132,7 +132,7 @@ fn a_staging_record_without_evidence_is_refused() {
 fn samples() -> Vec<(&'static str, Vec<u8>)> {
     let nodes = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>();
     let side = |id, start: &'static [u8], end: &'static [u8]| RangeDescriptor {
-        id: RangeId(id),
+        id: GroupId(id),
         span: Span::new(Key::from(start), Key::from(end)),
         replicas: vec![
             ReplicaDescriptor { node: NodeId(1), voter: true },

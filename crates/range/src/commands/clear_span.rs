@@ -39,8 +39,8 @@ impl Write for ClearSpanRequest {
         cleared.map_err(|e| eval.error(e))?;
         base::sometimes!("dropped data were cleared");
         eval.core.raise_gc_threshold(self.read_below)?;
-        let (range, threshold) = (eval.range(), eval.core.thresholds.lock().gc);
-        put_threshold(&mut eval.batch, range, RangeState::GcThreshold, threshold);
+        let (group, threshold) = (eval.group(), eval.core.thresholds.lock().gc);
+        put_threshold(&mut eval.batch, group, RangeState::GcThreshold, threshold);
         Ok(Response::Done)
     }
 }

@@ -99,8 +99,8 @@ fn updated<'u>(
     key: &Key,
     updates: impl Iterator<Item = &'u RowUpdate>,
 ) -> Result<Bytes, KvError> {
-    let range = eval.range();
-    let newest = eval.reader.newest(key.as_bytes()).map_err(|e| e.into_kv(range))?;
+    let group = eval.group();
+    let newest = eval.reader.newest(key.as_bytes()).map_err(|e| e.into_kv(group))?;
     let mut row = newest.and_then(|version| version.value);
     for update in updates {
         let careless = planted::on(Bug::DeltaSkipsCheck).then(|| without_checks(update));

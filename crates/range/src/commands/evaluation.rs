@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use base::{Key, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, Span, Timestamp, TxnId};
 use proto::wire::replication::Split;
 use proto::{Decision, Intent, KvError, Load, Merge, TxnRef, Validation};
 use storage::mvcc::{Garbage, Head, History, ValidationConflict, write};
@@ -98,7 +98,7 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    pub(crate) fn range(&self) -> RangeId {
+    pub(crate) fn group(&self) -> GroupId {
         self.core.id
     }
 
@@ -134,8 +134,8 @@ impl<'a> Evaluation<'a> {
         start_ts: Timestamp,
         number: Option<u32>,
     ) -> Result<FirstLook, KvError> {
-        let range = self.range();
-        let history: History = self.reader.history(key.as_bytes(), start_ts).map_err(|e| e.into_kv(range))?;
+        let group = self.group();
+        let history: History = self.reader.history(key.as_bytes(), start_ts).map_err(|e| e.into_kv(group))?;
         self.hide(history.newest_bytes);
         let newest_ts = history.versions.first().map_or(start_ts, |version| version.ts);
         if planted::on(Bug::SkipFirstLook) {
@@ -227,10 +227,10 @@ impl<'a> Evaluation<'a> {
             let (mut newest_ts, intent) = match first.take() {
                 Some(first) => first,
                 None => {
-                    let range = self.range();
+                    let group = self.group();
                     let head = match heads.next() {
                         Some(head) => head,
-                        None => self.reader.head(key.as_bytes()).map_err(|e| e.into_kv(range))?,
+                        None => self.reader.head(key.as_bytes()).map_err(|e| e.into_kv(group))?,
                     };
                     self.hide(head.newest_bytes);
                     (head.newest.map_or(Timestamp::ZERO, |newest| newest.ts), head.intent)

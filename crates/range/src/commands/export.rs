@@ -5,7 +5,7 @@
 //!
 //! With a [`ShardFilter`], the shortcut drops the keys of other indexes, and the scan seeks past them.
 
-use base::{RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Span, Timestamp, TxnId};
 use proto::{ExportPosition, ExportRequest, ExportResponse, KvError, Response, ShardFilter};
 use storage::mvcc::ExportStep;
 use storage::{ReadError, Reader};
@@ -64,7 +64,7 @@ pub(crate) async fn answer(
     mut rest: ExportRequest,
     filter: Option<&ShardFilter>,
     settings: &Settings,
-    range: RangeId,
+    group: GroupId,
 ) -> Result<Response, KvError> {
     let (admission, exports) = (&settings.admission, &settings.exports);
     let keys_max = admission.slice_keys();
@@ -73,7 +73,7 @@ pub(crate) async fn answer(
         rest.from = ExportPosition::start_of(rest.end.clone());
     }
     if planted::on(Bug::ExportSkipsOldIntents) {
-        let old = old_intents(&reader, &rest).map_err(|e| e.into_kv(range))?;
+        let old = old_intents(&reader, &rest).map_err(|e| e.into_kv(group))?;
         reader = reader.passing(&old);
     }
     let (mut versions, mut promises) = (Vec::new(), Promises::default());
@@ -82,7 +82,7 @@ pub(crate) async fn answer(
         // A job on this node runs the pages of many ranges in its own task, where `turn` does not wait.
         admission::wait_for_slice().await;
         let listed = changed_keys.map(|keys| keys.candidates(&reader, rest.span(), rest.after, keys_max));
-        let listed = listed.transpose().map_err(|e| e.into_kv(range))?.flatten();
+        let listed = listed.transpose().map_err(|e| e.into_kv(group))?.flatten();
         has_scanned |= listed.is_none();
         // Not `paced`: a page is too short to become bulk work by itself, and there are many at once.
         let is_bulk =
@@ -112,7 +112,7 @@ pub(crate) async fn answer(
                     break;
                 }
             }
-            Err(error) => return Err(error.into_kv(range)),
+            Err(error) => return Err(error.into_kv(group)),
         }
     }
     let way = if has_scanned { &exports.scans } else { &exports.shortcuts };

@@ -111,8 +111,8 @@ impl Write for GcPiece {
     }
 
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError> {
-        let range = eval.range();
-        put_threshold(&mut eval.batch, range, RangeState::GcThreshold, eval.core.thresholds.lock().gc);
+        let group = eval.group();
+        put_threshold(&mut eval.batch, group, RangeState::GcThreshold, eval.core.thresholds.lock().gc);
         eval.batch.append(&self.removals);
         Ok(Response::Done)
     }

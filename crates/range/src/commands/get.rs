@@ -1,6 +1,6 @@
 //! Get: point reads at one snapshot.
 
-use base::{Key, RangeId};
+use base::{GroupId, Key};
 use bytes::Bytes;
 use proto::{GetRequest, KvError, ReadOptions, Response};
 use storage::{ReadAt, Reader};
@@ -74,11 +74,11 @@ pub(crate) async fn answer_passing(
     read: &ReadOptions,
     at: &ReadAt,
     settings: &Settings,
-    range: RangeId,
+    group: GroupId,
 ) -> Result<Vec<Option<Bytes>>, KvError> {
     let mut promises = Promises::default();
     loop {
-        let answer = answer(promises.pass(reader.fork(), at.read_ts), keys, at, settings, range);
+        let answer = answer(promises.pass(reader.fork(), at.read_ts), keys, at, settings, group);
         if !promises.allow_another(settings, read, &answer).await {
             return answer;
         }
@@ -91,7 +91,7 @@ pub(crate) fn answer(
     keys: &[Key],
     at: &ReadAt,
     settings: &Settings,
-    range: RangeId,
+    group: GroupId,
 ) -> Result<Vec<Option<Bytes>>, KvError> {
     let bytes_max = settings.answer_bytes_max.saturating_mul(ANSWER_FACTOR);
     let mut bytes = 0;
@@ -100,7 +100,7 @@ pub(crate) fn answer(
     for ascending in keys.chunk_by(|a, b| a < b) {
         let vacant = match ascending.len() {
             count if count >= ASCENDING_MIN.get() => {
-                reader.count_vacant(ascending).map_err(|e| e.into_kv(range))?
+                reader.count_vacant(ascending).map_err(|e| e.into_kv(group))?
             }
             _ => 0,
         };
@@ -116,7 +116,7 @@ pub(crate) fn answer(
                     intents
                         .extend(met.into_iter().map(|(key, intent)| (key, storage::mvcc::blocker(intent))));
                 }
-                Err(e) => return Err(e.into_kv(range)),
+                Err(e) => return Err(e.into_kv(group)),
             }
             if bytes > bytes_max && keys.len() > 1 {
                 return Err(KvError::TooLarge { bytes, bytes_max });

@@ -136,15 +136,15 @@ impl<'a> GuardCheck<'a> {
 
     /// Looks at each value that other transactions have written to a key.
     fn check_writes(&mut self, reader: &mut Reader, guard: &Guard, key: &Key) -> Result<(), KvError> {
-        let range = self.core.id;
+        let group = self.core.id;
         let conflict = |at| Err(KvError::Conflict { key: key.clone(), at });
-        let history = reader.history(key.as_bytes(), guard.since).map_err(|e| e.into_kv(range))?;
+        let history = reader.history(key.as_bytes(), guard.since).map_err(|e| e.into_kv(group))?;
         // A counter gets many versions while a transaction refers to its row.
         let written =
             if matches!(guard.kind, GuardKind::Present) { &history.deletions } else { &history.versions };
         for version in written.iter().filter(|it| it.ts <= self.upto && it.txn != self.txn) {
             let at = ReadAt { own: Some(self.txn), ..ReadAt::up_to(version.ts, version.ts) };
-            let value = reader.get_ref(key.as_bytes(), &at).map_err(|e| e.into_kv(range))?;
+            let value = reader.get_ref(key.as_bytes(), &at).map_err(|e| e.into_kv(group))?;
             if breaks(guard, key, value)? {
                 return conflict(version.ts);
             }
@@ -155,7 +155,7 @@ impl<'a> GuardCheck<'a> {
             return Ok(());
         }
         // A decided intent is read as the version that it becomes.
-        let head = reader.settled_head(key.as_bytes(), self.txn).map_err(|e| e.into_kv(range))?;
+        let head = reader.settled_head(key.as_bytes(), self.txn).map_err(|e| e.into_kv(group))?;
         self.intents.extend(head.intent.map(|intent| (key.clone(), storage::mvcc::blocker(intent))));
         match head.newest.filter(|newest| newest.txn == intent.txn.id) {
             Some(newest) if guard.since < newest.ts && newest.ts <= self.upto => conflict(newest.ts),

@@ -5,7 +5,7 @@
 //! violation nothing is proposed, so the other replicas never see the effect.
 
 use base::invariant::Violation;
-use base::{RangeId, Timestamp, check_invariant};
+use base::{GroupId, Timestamp, check_invariant};
 use proto::Response;
 use storage::keys::{decode_mvcc_prefix, split_mvcc};
 use storage::{Op, Space};
@@ -30,7 +30,7 @@ pub(crate) struct Facts {
 
 /// Checks the timestamp at which a command writes the versions or intents of its own transaction.
 pub(super) fn check_timestamp(
-    range: RangeId,
+    group: GroupId,
     command: &Command,
     has_reads: bool,
     facts: &Facts,
@@ -47,48 +47,48 @@ pub(super) fn check_timestamp(
         _ => return Ok(()),
     };
     let Facts { thresholds: Thresholds { closed, gc, .. }, newest_ts, validated_ts, has_looked } = *facts;
-    check_invariant!(write_ts > closed, "T1: {range} writes at {write_ts}, but has closed {closed}")?;
+    check_invariant!(write_ts > closed, "T1: {group} writes at {write_ts}, but has closed {closed}")?;
     check_invariant!(
         write_ts > newest_ts,
-        "T1: {range} writes at {write_ts}, but has a version at {newest_ts}"
+        "T1: {group} writes at {write_ts}, but has a version at {newest_ts}"
     )?;
     let bound = command.bound().max(requested_ts);
     check_invariant!(
         write_ts >= bound,
-        "T1: {range} writes at {write_ts}, but reads below {bound} do not wait"
+        "T1: {group} writes at {write_ts}, but reads below {bound} do not wait"
     )?;
     check_invariant!(
         !has_reads || validated_ts == Some(valid_ts),
-        "T2: {range} writes without having validated the reads at {valid_ts}"
+        "T2: {group} writes without having validated the reads at {valid_ts}"
     )?;
-    check_invariant!(write_ts > gc, "T8: {range} writes at {write_ts}, but its GC threshold is {gc}")?;
-    check_invariant!(has_looked, "T9: {range} writes without having looked for an earlier send")
+    check_invariant!(write_ts > gc, "T8: {group} writes at {write_ts}, but its GC threshold is {gc}")?;
+    check_invariant!(has_looked, "T9: {group} writes without having looked for an earlier send")
 }
 
 /// Checks that an effect writes only keys that its command has registered, and that replicas can apply it.
-pub(super) fn check_effect(range: RangeId, footprint: &Footprint, effect: &Effect) -> Result<(), Violation> {
+pub(super) fn check_effect(group: GroupId, footprint: &Footprint, effect: &Effect) -> Result<(), Violation> {
     let mut user_key = Vec::new();
     let mut position = 0;
     for op in effect.writes.iter() {
         let (Op::Put { space, .. } | Op::Delete { space, .. } | Op::DeleteRange { space, .. }) = op;
-        check_invariant!(space != Space::Log, "a command of {range} writes into the Raft log")?;
+        check_invariant!(space != Space::Log, "a command of {group} writes into the Raft log")?;
         // Deletions are left out, because garbage collection registers no keys.
         if let Op::Put { space: Space::Mvcc, key, .. } = op {
             user_key.clear();
             let decoded = split_mvcc(key).and_then(|(prefix, _)| decode_mvcc_prefix(prefix, &mut user_key));
             check_invariant!(
                 decoded.is_ok() && covers(footprint, &user_key, &mut position),
-                "T1: a command of {range} writes a key for which reads do not wait"
+                "T1: a command of {group} writes a key for which reads do not wait"
             )?;
         }
     }
     if let Some(split) = &effect.split {
-        check_invariant!(split.fits(range), "the two sides of a split do not fit {range}")?;
+        check_invariant!(split.fits(group), "the two sides of a split do not fit {group}")?;
     }
     if let Some(merge) = &effect.merge {
         check_invariant!(
-            merge.left.id == range && merge.is_possible(),
-            "M2: {range} merges with a range that is not its neighbour on the same nodes"
+            merge.left.id == group && merge.is_possible(),
+            "M2: {group} merges with a range that is not its neighbour on the same nodes"
         )?;
     }
     Ok(())
@@ -128,13 +128,13 @@ mod tests {
             for key in keys {
                 put_version(&mut batch, key.as_bytes(), Timestamp::new(5, 0), TxnId(1), None);
             }
-            check_effect(RangeId(1), &footprint, &batch.into())
+            check_effect(GroupId(1), &footprint, &batch.into())
         };
         assert_eq!(check(&["a\0", "n", "b", "b"]), Ok(()));
         assert!(check(&["b", "a"]).is_err());
         assert!(check(&["p"]).is_err());
         let mut batch = WriteBatch::new();
         batch.delete(Space::Log, b"entry");
-        assert!(check_effect(RangeId(1), &footprint, &batch.into()).is_err());
+        assert!(check_effect(GroupId(1), &footprint, &batch.into()).is_err());
     }
 }

@@ -7,7 +7,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use base::{Key, RangeId, Timestamp};
+use base::{GroupId, Key, Timestamp};
 use parking_lot::Mutex;
 use proto::{BoxFuture, Chunk, ExistingKeys, KvError, Load, LoadRequest, Response};
 use storage::mvcc::load::{NewestEntries, NewestEntry};
@@ -118,34 +118,34 @@ impl Write for LoadCommand {
 /// all replicas.
 async fn inspect(core: &Core, request: &LoadRequest) -> Result<Findings, KvError> {
     let span = &request.block.span;
-    let range = core.id;
+    let group = core.id;
     if span.is_empty() {
-        return Err(malformed(range));
+        return Err(malformed(group));
     }
     core.check_span([], [span])?;
     // The latch keeps later commands out. So after these the engine has all that the span will have.
     core.wait_settled(core.in_flight.on_span(span, Timestamp::MAX)).await?;
-    let snapshot = core.engine.snapshot().map_err(|e| e.into_kv(range))?;
+    let snapshot = core.engine.snapshot().map_err(|e| e.into_kv(group))?;
     let mut findings = Findings::default();
     if !planted::on(Bug::LoadForgetsEarlierSend) {
         let history = core.reader(snapshot.clone()).history(span.start.as_bytes(), Timestamp::ZERO);
-        let versions = history.map_err(|e| e.into_kv(range))?.versions;
+        let versions = history.map_err(|e| e.into_kv(group))?.versions;
         findings.applied_ts = versions.iter().find(|version| version.txn == request.id).map(|own| own.ts);
         if findings.applied_ts.is_some() {
             return Ok(findings);
         }
     }
-    let mut stored = NewestEntries::new(&*snapshot, span).map_err(|e| e.into_kv(range))?;
+    let mut stored = NewestEntries::new(&*snapshot, span).map_err(|e| e.into_kv(group))?;
     let mut last: Option<Key> = None;
     for chunk in &request.block.chunks {
         let chunk = Chunk::decode(chunk).map_err(|error| KvError::Corrupt(error.to_string()))?;
         let mut previous = last.as_ref().map(Key::as_bytes);
         for (key, value) in chunk.entries() {
             if !previous.map_or_else(|| key == span.start.as_bytes(), |previous| previous < key) {
-                return Err(malformed(range));
+                return Err(malformed(group));
             }
             previous = Some(key);
-            if let Some(entry) = stored.find(key).map_err(|e| e.into_kv(range))? {
+            if let Some(entry) = stored.find(key).map_err(|e| e.into_kv(group))? {
                 findings.add(request, (key, value), entry);
                 if findings.intents.len() >= core.settings.intents_max {
                     return Ok(findings);
@@ -155,7 +155,7 @@ async fn inspect(core: &Core, request: &LoadRequest) -> Result<Findings, KvError
         last = previous.map(Key::from);
         admission::yield_point().await;
     }
-    if last.is_some_and(|last| last < span.end) { Ok(findings) } else { Err(malformed(range)) }
+    if last.is_some_and(|last| last < span.end) { Ok(findings) } else { Err(malformed(group)) }
 }
 
 impl Findings {
@@ -183,6 +183,6 @@ impl Findings {
     }
 }
 
-fn malformed(range: RangeId) -> KvError {
-    KvError::Corrupt(format!("{range} got a block whose keys do not ascend within its span"))
+fn malformed(group: GroupId) -> KvError {
+    KvError::Corrupt(format!("{group} got a block whose keys do not ascend within its span"))
 }

@@ -87,7 +87,7 @@ impl Write for MergeRequest {
             MergeRequest::Abort(merge) => abort(eval, merge),
             MergeRequest::Unfreeze(merge) => {
                 if eval.core.served_span.read().frozen.as_ref() == Some(merge) {
-                    eval.batch.delete(Space::Local, &range_state_key(eval.range(), RangeState::Frozen));
+                    eval.batch.delete(Space::Local, &range_state_key(eval.group(), RangeState::Frozen));
                 }
                 Ok(Response::Done)
             }
@@ -100,8 +100,8 @@ fn local(eval: &Evaluation<'_>) -> impl Fn(&[u8]) -> Result<Option<Bytes>, Error
     move |key| snapshot.get(Space::Local, key)
 }
 
-fn is_allowed(eval: &Evaluation<'_>, range: base::RangeId) -> Result<bool, KvError> {
-    is_mergeable(local(eval), range).map_err(|e| eval.error(e))
+fn is_allowed(eval: &Evaluation<'_>, group: base::GroupId) -> Result<bool, KvError> {
+    is_mergeable(local(eval), group).map_err(|e| eval.error(e))
 }
 
 fn allow(eval: &mut Evaluation<'_>, start: &Key, allowed: bool) -> Result<Response, KvError> {

@@ -188,8 +188,8 @@ fn remove(
             thresholds.record = thresholds.record.max(birth);
             thresholds.record
         };
-        let range = eval.range();
-        put_threshold(&mut eval.batch, range, RangeState::RecordThreshold, raised);
+        let group = eval.group();
+        put_threshold(&mut eval.batch, group, RangeState::RecordThreshold, raised);
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ pub(crate) mod parallel;
 
 use std::sync::Arc;
 
-use base::{Key, RangeId, Span};
+use base::{GroupId, Key, Span};
 use bytes::Bytes;
 use proto::{KvError, Response, ScanRequest, ScanResponse, ScanRows};
 use sql_eval::program::{BatchRunner, Limits};
@@ -64,13 +64,13 @@ pub(crate) async fn answer(
     request: &ScanRequest,
     at: ReadAt,
     settings: &Settings,
-    range: RangeId,
+    group: GroupId,
 ) -> Result<(ScanResponse, Option<Vec<Key>>), KvError> {
     let mut promises = Promises::default();
     loop {
         let Source { reader, leaseholder } = source.fork();
         let source = Source { reader: promises.pass(reader, at.read_ts), leaseholder };
-        let answer = read_once(engine, source, request, at, settings, range).await;
+        let answer = read_once(engine, source, request, at, settings, group).await;
         if !promises.allow_another(settings, &request.read, &answer).await {
             return answer;
         }
@@ -83,9 +83,9 @@ async fn read_once(
     request: &ScanRequest,
     at: ReadAt,
     settings: &Settings,
-    range: RangeId,
+    group: GroupId,
 ) -> Result<(ScanResponse, Option<Vec<Key>>), KvError> {
-    let mut pass = Pass::new(&source, request, &request.span, at, settings, range)?;
+    let mut pass = Pass::new(&source, request, &request.span, at, settings, group)?;
     let mut alone = 0;
     let resume = loop {
         match pass.turn()? {
@@ -100,8 +100,8 @@ async fn read_once(
                 && let Some(rest) = pass.rest()?
             {
                 let rest = parallel::within_page(engine, &source, request, &pass, rest);
-                let rest = rest.map_err(|e| e.into_kv(range))?;
-                if let Some(team) = Team::gather(engine, &source, request, &rest, at, settings, range)? {
+                let rest = rest.map_err(|e| e.into_kv(group))?;
+                if let Some(team) = Team::gather(engine, &source, request, &rest, at, settings, group)? {
                     return Ok((team.finish(pass).await?, None));
                 }
             }
@@ -128,7 +128,7 @@ struct Pass {
     /// What was left of the span when the current turn began.
     span: Span,
     reverse: bool,
-    range: RangeId,
+    group: GroupId,
     rows_per_turn: u64,
     /// How many more rows the answer may have.
     rows_left: u64,
@@ -154,10 +154,10 @@ impl Pass {
         span: &Span,
         at: ReadAt,
         settings: &Settings,
-        range: RangeId,
+        group: GroupId,
     ) -> Result<Pass, KvError> {
         let &ScanRequest { reverse, row_limit, byte_limit, ref program, ref read, .. } = request;
-        let scanner = source.reader.scan(span, reverse, at).map_err(|e| e.into_kv(range))?;
+        let scanner = source.reader.scan(span, reverse, at).map_err(|e| e.into_kv(group))?;
         let bytes_max = settings.answer_bytes_max;
         let sink = match program {
             Some(program) => {
@@ -175,7 +175,7 @@ impl Pass {
             leaseholder: source.leaseholder.clone(),
             span: span.clone(),
             reverse,
-            range,
+            group,
             rows_per_turn: settings.scan_rows_per_turn,
             rows_left: if row_limit == 0 { u64::MAX } else { row_limit },
             byte_limit: if byte_limit == 0 { bytes_max } else { bytes_max.min(byte_limit) },
@@ -221,7 +221,7 @@ impl Pass {
         let rest = match full_at {
             // The scanner may be ahead of that row. What it has met there, such as an intent, is for the next page.
             Some(last) => self.rest_behind(last),
-            None => match visited.map_err(|e| e.into_kv(self.range))? {
+            None => match visited.map_err(|e| e.into_kv(self.group))? {
                 true => self.rest()?,
                 false => None,
             },
@@ -255,7 +255,7 @@ impl Pass {
 
     /// The part of the span behind the last key that was handled.
     fn rest(&self) -> Result<Option<Span>, KvError> {
-        Ok(self.rest_behind(self.scanner.last_key().map_err(|e| e.into_kv(self.range))?))
+        Ok(self.rest_behind(self.scanner.last_key().map_err(|e| e.into_kv(self.group))?))
     }
 
     fn rest_behind(&self, last: Key) -> Option<Span> {

@@ -7,7 +7,7 @@
 //!     reads there wait         RangeChanged            locks as they were
 //! ```
 //!
-//! No data moves: versions, intents, records and marks are found by key. The thresholds are kept by range id, so they
+//! No data moves: versions, intents, records and marks are found by key. The thresholds are kept by group id, so they
 //! are copied.
 //!
 //! The new range always has a Raft group of its own. A *leave* is a split that takes any set of keys, so the new group can
@@ -16,7 +16,7 @@
 use std::sync::Arc;
 
 use base::version::Version;
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 use proto::wire::replication::Split;
 use proto::{KvError, LeaveRequest, RangeDescriptor, Response, SpanSet, SplitRequest};
 use storage::Space;
@@ -33,7 +33,7 @@ use crate::state::{MERGEABLE, put_threshold};
 struct SplitOff {
     /// The keys of the new Raft group.
     right: SpanSet,
-    child: RangeId,
+    child: GroupId,
     /// A leave has ids for further ranges, and the boundaries that it makes can be merged away again.
     is_leave: bool,
 }
@@ -64,7 +64,7 @@ pub(crate) async fn leave(
     if !range.can_lose(&right) {
         return unchanged(core, range).await;
     }
-    let child = if planted::on(Bug::LeaveKeepsItsId) { range.range_id() } else { child };
+    let child = if planted::on(Bug::LeaveKeepsItsId) { range.range_id().founded_group() } else { child };
     core.write(&SplitOff { right, child, is_leave: true }).await
 }
 
@@ -93,7 +93,7 @@ impl SplitOff {
             let is_new = before.range_at(start).is_some_and(|old| old.span.start != *start);
             let mark = mergeable_guest_key(start.as_bytes());
             let mut is_marked = is_new && self.is_leave;
-            if range.range_id() == self.child {
+            if range.range_id() == self.child.home_range() {
                 if eval.reader.snapshot().get(Space::Local, &mark).map_err(|e| eval.error(e))?.is_some() {
                     eval.batch.delete(Space::Local, &mark);
                     is_marked = true;

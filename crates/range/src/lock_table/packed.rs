@@ -192,7 +192,7 @@ impl LockTable {
         grant: Grant,
     ) -> Result<bool, KvError> {
         if planted::on(Bug::FullLockTableRefuses) {
-            let full = KvError::Unavailable { range: self.range, why: "it holds too many row locks".into() };
+            let full = KvError::Unavailable { range: self.group, why: "it holds too many row locks".into() };
             return if inner.held >= self.locks_max { Err(full) } else { Ok(false) };
         }
         let is_packing = inner.packed.contains_key(&txn.id);

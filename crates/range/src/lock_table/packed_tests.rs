@@ -106,9 +106,9 @@ async fn a_split_divides_packed_locks() {
     let child = packing_after(10);
     hold(&parent, &txn(1, 1), 0..1000).await.unwrap();
     let (locks, packed) =
-        parent.split_off(&base::Span::new(row(300), Key::MAX).into(), RangeId(2), &KvError::DiskFull);
-    let handoff = crate::lease_handoff::HandoffState::new(RangeId(1), Timestamp::ZERO, locks, packed);
-    parent.handoffs.begin(RangeId(2), &child, Some(handoff));
+        parent.split_off(&base::Span::new(row(300), Key::MAX).into(), GroupId(2), &KvError::DiskFull);
+    let handoff = crate::lease_handoff::HandoffState::new(GroupId(1), Timestamp::ZERO, locks, packed);
+    parent.handoffs.begin(GroupId(2), &child, Some(handoff));
     assert_eq!((parent.held(), child.held()), (300, 700));
     assert!(child.blocker(TxnId(2), [(&row(300), Share)]).is_some());
     parent.release_txn(TxnId(1));

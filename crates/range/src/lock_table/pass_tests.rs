@@ -94,13 +94,13 @@ async fn locks_are_passed_in_a_range_that_was_split_off() {
     for child_begins_first in [true, false] {
         let parent = locked().await;
         let handoffs = parent.handoffs.clone();
-        handoffs.begin(RangeId(1), &parent, None);
+        handoffs.begin(GroupId(1), &parent, None);
         let child =
-            Arc::new(LockTable::new(RangeId(2), Arc::default(), handoffs.clone(), &Settings::default()));
+            Arc::new(LockTable::new(GroupId(2), Arc::default(), handoffs.clone(), &Settings::default()));
         let (locks, packed) =
-            parent.split_off(&base::Span::new(row(5), Key::MAX).into(), RangeId(2), &KvError::DiskFull);
-        handoffs.put(RangeId(2), HandoffState::new(RangeId(1), Timestamp::ZERO, locks, packed));
-        let begin_child = || handoffs.begin(RangeId(2), &child, handoffs.take(RangeId(2)));
+            parent.split_off(&base::Span::new(row(5), Key::MAX).into(), GroupId(2), &KvError::DiskFull);
+        handoffs.put(GroupId(2), HandoffState::new(GroupId(1), Timestamp::ZERO, locks, packed));
+        let begin_child = || handoffs.begin(GroupId(2), &child, handoffs.take(GroupId(2)));
         if child_begins_first {
             begin_child();
         }

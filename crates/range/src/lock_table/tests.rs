@@ -17,7 +17,7 @@ pub(super) fn txn(id: u128, age: u64) -> TxnRef {
 }
 
 pub(super) fn table_with(settings: Settings) -> Arc<LockTable> {
-    Arc::new(LockTable::new(RangeId(1), Arc::default(), Arc::new(HandoffStates::new()), &settings))
+    Arc::new(LockTable::new(GroupId(1), Arc::default(), Arc::new(HandoffStates::new()), &settings))
 }
 
 pub(super) fn table() -> Arc<LockTable> {
@@ -257,7 +257,7 @@ async fn the_end_of_the_incarnation_ends_all_waits() {
     let mut waiting = Box::pin(table.acquire(&k, &waiter, LockStrength::Update, BOUND));
     assert!(waiting.as_mut().now_or_never().is_none());
     table.close();
-    assert_eq!(waiting.await, Err(KvError::NotLeader { range: RangeId(1), hint: None }));
+    assert_eq!(waiting.await, Err(KvError::NotLeader { range: GroupId(1), hint: None }));
     assert!(table.acquire(&k, &waiter, LockStrength::Update, BOUND).await.is_err());
     assert!(table.waits.is_empty());
 }

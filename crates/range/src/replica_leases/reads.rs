@@ -6,7 +6,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use base::{RangeId, Span, Timestamp};
+use base::{GroupId, Span, Timestamp};
 use proto::{GuardKind, KvError, Request, Response, ValidateRequest};
 use storage::mvcc::{Decided, ValidationConflict};
 use storage::{Engine, Reader};
@@ -18,7 +18,7 @@ type Answer = Result<Response, KvError>;
 
 /// Answers a request that is [`super::ReadState::Ready`]. `None`: the leaseholder must answer it.
 pub async fn read_leased(
-    range: RangeId,
+    group: GroupId,
     data: &dyn Engine,
     settings: &Settings,
     decided: &Arc<Decided>,
@@ -26,7 +26,7 @@ pub async fn read_leased(
 ) -> Option<Answer> {
     if let Request::Validate(reads) = &request {
         let AppliedState { served_span, thresholds, reader } =
-            AppliedState::load(range, data, decided).ok()?;
+            AppliedState::load(group, data, decided).ok()?;
         if !served_span.covers([], &reads.spans) || thresholds.check_gc(Span::all, reads.read_ts).is_err() {
             return None;
         }
@@ -34,7 +34,7 @@ pub async fn read_leased(
     }
     // Only the clock of the leaseholder can show that a version is newer than the reader.
     let can_move = request.begun_mut().is_none_or(|begun| begun.is_none());
-    match read_closed(range, data, settings, decided, request).await {
+    match read_closed(group, data, settings, decided, request).await {
         answer @ (Ok(_) | Err(KvError::Eval(_) | KvError::TooLarge { .. })) => Some(answer),
         answer @ Err(KvError::Uncertain { .. }) => can_move.then_some(answer),
         Err(_) => None,

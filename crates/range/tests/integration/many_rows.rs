@@ -144,7 +144,7 @@ fn expected(w: &World, program: &Program) -> Outcome {
     let at = storage::ReadAt::up_to(ts(READ_TS), ts(UNCERTAIN_UP_TO));
     let mut scanner = reader.scan(&Span::prefix(key("t/")), false, at).unwrap();
     let (ctx, mut rows) = (EvalContext::none(), Vec::new());
-    while let Some(stored) = scanner.next().map_err(|e| failure(e.into_kv(base::RangeId(1))))? {
+    while let Some(stored) = scanner.next().map_err(|e| failure(e.into_kv(base::GroupId(1))))? {
         let mut row = Vec::new();
         program.layout.decoder(None).decode(stored.key, stored.value, &mut row).unwrap();
         let passes = program.filter.as_ref().map_or(Ok(true), |filter| filter.eval_bool(&row, &ctx));

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use base::{Key, RangeId};
+use base::{GroupId, Key};
 use proto::{
     Decision, GcRequest, KvError, LockRequest, LockStrength, LockWait, RangeAdmin as _, Request, Response,
     SplitRequest, UnlockRequest,
@@ -62,7 +62,7 @@ async fn a_range_becomes_two() {
     split(&w, "m").await;
     assert_eq!(w.kv.descriptors().len(), 2);
     // The id of a range is never reused.
-    let request = SplitRequest { at: key("d"), child: RangeId(2) };
+    let request = SplitRequest { at: key("d"), child: GroupId(2) };
     let answer = w.send(Request::Split(request)).await;
     assert!(matches!(answer, Err(KvError::Corrupt(_))), "{answer:?}");
     assert_eq!(w.get("e", 1000).await, Ok(None));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Blocking;
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use proto::RangeDescriptor;
@@ -37,18 +37,18 @@ impl StoreBuilder<Types, LogStore, StateMachine, Arc<LogWriter>> for Builder {
         );
         // The suite purges logs without any applied entry. No range does that.
         let guard = None;
-        let range = RangeId(1);
+        let group = GroupId(1);
         let everything = RangeDescriptor {
-            id: range,
+            id: group,
             span: Span::all(),
             replicas: Vec::new(),
             generation: 1,
             raft_group: None,
         };
         let mut batch = WriteBatch::new();
-        batch.put(Space::Local, &range_state_key(range, RangeState::Descriptor), &everything.encode());
+        batch.put(Space::Local, &range_state_key(group, RangeState::Descriptor), &everything.encode());
         data.write_synced(&batch).unwrap();
-        let store = LogStore::open(range, env.clone(), log, writer.clone(), guard, Bugs::default()).unwrap();
+        let store = LogStore::open(group, env.clone(), log, writer.clone(), guard, Bugs::default()).unwrap();
         let listeners = Listeners {
             check_snapshots: Arc::default(),
             log_grown: Arc::new(LogGrown::new(u64::MAX)),
@@ -57,7 +57,7 @@ impl StoreBuilder<Types, LogStore, StateMachine, Arc<LogWriter>> for Builder {
         };
         let (metrics, bugs) = (Metrics::default(), Bugs::default());
         let (machine, _) =
-            StateMachine::open(range, env, data, store.clone(), listeners, metrics, bugs).unwrap();
+            StateMachine::open(group, env, data, store.clone(), listeners, metrics, bugs).unwrap();
         Ok((writer, store, machine))
     }
 }

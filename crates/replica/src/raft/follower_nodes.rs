@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -50,7 +50,7 @@ pub(super) struct FollowerNode {
 
 #[derive(Default)]
 struct Notices {
-    waiting: BTreeMap<RangeId, Notice>,
+    waiting: BTreeMap<GroupId, Notice>,
     /// When entries last took notices along.
     accompanied: Option<Instant>,
     /// A task sends the notices that become due.
@@ -107,7 +107,7 @@ impl FollowerNode {
     /// Sends a notice later, in place of an earlier one of its range. An urgent one does not wait for other ranges.
     pub(super) fn defer(
         self: &Arc<Self>,
-        range: RangeId,
+        group: GroupId,
         request: AppendEntriesRequest<Types>,
         quiescent: Arc<AtomicBool>,
         is_urgent: bool,
@@ -118,11 +118,11 @@ impl FollowerNode {
         let earliest = now + DEFER_FOR.get();
         let due = if may_wait { earliest.max(now + NOTICE_WAIT_MAX.get()) } else { earliest };
         let mut notice = Notice { request, quiescent, earliest, due };
-        if let Some(replaced) = notices.waiting.get(&range) {
+        if let Some(replaced) = notices.waiting.get(&group) {
             notice.earliest = replaced.earliest;
             notice.due = due.min(replaced.due);
         }
-        notices.waiting.insert(range, notice);
+        notices.waiting.insert(group, notice);
         let has_timer = std::mem::replace(&mut notices.has_timer, true);
         drop(notices);
         if !has_timer {
@@ -130,11 +130,11 @@ impl FollowerNode {
         }
     }
 
-    /// Entries of `range` are about to be sent. They replace its notice, and those of other ranges go along.
-    pub(super) fn accompany(&self, range: RangeId) {
+    /// Entries of `group` are about to be sent. They replace its notice, and those of other groups go along.
+    pub(super) fn accompany(&self, group: GroupId) {
         let now = Instant::now();
         let mut notices = self.notices.lock();
-        notices.waiting.remove(&range);
+        notices.waiting.remove(&group);
         // Not each append looks at all notices.
         if notices.accompanied.is_some_and(|last| now < last + DEFER_FOR.get() / 2) {
             return;
@@ -165,7 +165,7 @@ impl FollowerNode {
     }
 
     /// If a notice is lost, the next heartbeat of its range contains the commit index.
-    fn send(&self, notices: Vec<(RangeId, Message)>) {
+    fn send(&self, notices: Vec<(GroupId, Message)>) {
         if notices.is_empty() {
             return;
         }
@@ -189,7 +189,7 @@ impl Notices {
     }
 
     /// Removes the notices that have waited long enough for entries of their own range.
-    fn take_ready(&mut self, now: Instant) -> Vec<(RangeId, Message)> {
+    fn take_ready(&mut self, now: Instant) -> Vec<(GroupId, Message)> {
         let mut ready = Vec::new();
         self.waiting.retain(|range, notice| {
             let is_ready = notice.earliest <= now;
@@ -222,18 +222,18 @@ mod tests {
         fn call(
             &self,
             to: NodeId,
-            range: RangeId,
+            group: GroupId,
             message: Message,
             within: Duration,
         ) -> BoxFuture<'static, Result<Reply, TransportError>> {
-            NoTransport.call(to, range, message, within)
+            NoTransport.call(to, group, message, within)
         }
 
         fn round_trip(&self, _: NodeId) -> Option<Duration> {
             Some(Duration::ZERO)
         }
 
-        fn tell_committed(&self, _: NodeId, notices: Vec<(RangeId, Message)>) {
+        fn tell_committed(&self, _: NodeId, notices: Vec<(GroupId, Message)>) {
             self.0.lock().push(notices.iter().map(|(range, _)| range.0).collect());
         }
 
@@ -253,13 +253,13 @@ mod tests {
             let vote = RaftVote::new_committed(3, 1);
             let request =
                 AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-            node.defer(RangeId(range), request, Arc::default(), is_urgent);
+            node.defer(GroupId(range), request, Arc::default(), is_urgent);
         };
         (1..=3).for_each(|range| defer(range, false));
         sleep(DEFER_FOR.get() * 2).await;
         assert!(sent().is_empty());
         defer(4, false);
-        node.accompany(RangeId(3));
+        node.accompany(GroupId(3));
         assert_eq!(sent(), [[1, 2]]);
         sleep(DEFER_FOR.get()).await;
         defer(5, false);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use base::env::{Env, Rng};
 use base::metrics::Gauge;
 use base::topology::DISTANT_FROM;
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use futures::FutureExt;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::ClientWriteError;
@@ -54,8 +54,8 @@ const PURGE_WAIT_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct GroupConfig<'a> {
     /// This node.
     pub(crate) node: NodeId,
-    /// The range.
-    pub(crate) range: RangeId,
+    /// The Raft group.
+    pub(crate) id: GroupId,
     /// Timing.
     pub(crate) config: &'a Config,
     /// Has the random numbers for openraft.
@@ -78,9 +78,9 @@ pub(crate) struct GroupConfig<'a> {
     pub(crate) bugs: Bugs,
 }
 
-/// This node's member of the Raft group of a range. Its interface hides openraft's types.
+/// This node's member of a Raft group. Its interface hides openraft's types.
 pub(crate) struct Group {
-    range: RangeId,
+    id: GroupId,
     node: NodeId,
     instance: Instance,
     log: LogStore,
@@ -133,16 +133,16 @@ pub(crate) struct Awake {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("replication of {range}: {why}")]
 pub(crate) struct GroupError {
-    /// The range.
-    pub(crate) range: RangeId,
+    /// The Raft group.
+    pub(crate) range: GroupId,
     /// The cause, for people.
     pub(crate) why: String,
 }
 
-fn raft_config(range: RangeId, config: &Config) -> openraft::Config {
+fn raft_config(group: GroupId, config: &Config) -> openraft::Config {
     let millis = |d: Duration| u64::try_from(d.as_millis()).unwrap_or(u64::MAX).max(1);
     openraft::Config {
-        cluster_name: range.to_string(),
+        cluster_name: group.to_string(),
         // How long openraft waits for the answer to a heartbeat. A leader without an answer for L accepts no writes,
         // so the timeout is as long as possible, for distant followers. Heartbeats are sent more often
         // ([`Group::is_ticking`]).
@@ -165,7 +165,7 @@ fn raft_config(range: RangeId, config: &Config) -> openraft::Config {
         // `Group::truncate` orders snapshots and purges.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // openraft allocates this for every range, and our proposer has only a few entries in flight.
+        // openraft allocates this for every group, and our proposer has only a few entries in flight.
         api_batch_capacity: Some(16),
         ..openraft::Config::default()
     }
@@ -179,9 +179,9 @@ impl Group {
         log: LogStore,
         machine: StateMachine,
     ) -> Result<Group, GroupError> {
-        let range = with.range;
-        let error = |why: String| GroupError { range, why };
-        let config = raft_config(range, with.config).validate().map_err(|e| error(e.to_string()))?;
+        let group = with.id;
+        let error = |why: String| GroupError { range: group, why };
+        let config = raft_config(group, with.config).validate().map_err(|e| error(e.to_string()))?;
         // LP2: openraft may have stored a candidacy during a promise.
         let may_have_promised = log.vote().is_some_and(|vote| vote.node != with.node || !vote.committed);
         let voting_suspended = may_have_promised && !with.bugs.has(Bug::VoteWithinLease);
@@ -190,7 +190,7 @@ impl Group {
         let log_retention = LogRetention::default();
         let proposal_gate = ProposalGate::new(env.clone(), with.lease.clone());
         let peers = Peers {
-            range,
+            group,
             log_retention: log_retention.clone(),
             snapshot_rate: with.snapshot_rate,
             follower_nodes: with.follower_nodes,
@@ -216,7 +216,7 @@ impl Group {
         let (ticks, heartbeats_allowed) = (AtomicBool::new(false), AtomicBool::new(true));
         let staging = Arc::new(with.staging);
         Ok(Group {
-            range,
+            id: group,
             node: with.node,
             instance,
             log,
@@ -236,7 +236,7 @@ impl Group {
     }
 
     fn error(&self, why: impl std::fmt::Display) -> GroupError {
-        GroupError { range: self.range, why: why.to_string() }
+        GroupError { range: self.id, why: why.to_string() }
     }
 
     async fn scoped<F: Future>(&self, work: F) -> F::Output {
@@ -621,7 +621,7 @@ impl Group {
     pub(crate) async fn reset_backoff(&self, node: NodeId) {
         let Some(raft) = self.instance.if_running() else { return };
         if let Err(error) = self.scoped(raft.trigger().reset_backoff([node.0])).await {
-            tracing::debug!(range = %self.range, %error, "closed");
+            tracing::debug!(range = %self.id, %error, "closed");
         }
     }
 
@@ -636,7 +636,7 @@ impl Group {
     pub(crate) async fn announce_leader(&self, node: NodeId) {
         self.reset_backoff(node).await;
         if let Err(error) = self.heartbeat().await {
-            tracing::debug!(range = %self.range, %error, "closed");
+            tracing::debug!(range = %self.id, %error, "closed");
         }
     }
 
@@ -694,7 +694,7 @@ impl Group {
         trace: Option<Arc<EntryTrace>>,
         done: impl FnOnce(Outcome) + Send + 'static,
     ) {
-        let (range, log) = (self.range, self.log.clone());
+        let (group, log) = (self.id, self.log.clone());
         let settling = log.clone();
         let unknown = ReportOnce(Some(move |outcome| {
             if !matches!(outcome, Outcome::Judged(_)) {
@@ -718,7 +718,7 @@ impl Group {
             // completion would be dropped, which reports "unknown".
             let sent = tokio::task::unconstrained(write.into_future()).now_or_never();
             if !matches!(sent, Some(Ok(()))) {
-                tracing::debug!(%range, "openraft did not accept a proposal");
+                tracing::debug!(range = %group, "openraft did not accept a proposal");
             }
         };
         let gate = self.proposal_gate.clone();
@@ -772,7 +772,7 @@ impl Group {
                 let staging = self.staging.clone();
                 let taken = self.env.run_blocking(move || staging.take(id, number, &writes)).await;
                 Response::Piece(taken.unwrap_or_else(|error| {
-                    tracing::warn!(range = %self.range, %error, "cannot stage a piece of a snapshot");
+                    tracing::warn!(range = %self.id, %error, "cannot stage a piece of a snapshot");
                     false
                 }))
             }
@@ -796,8 +796,8 @@ impl Group {
         };
         let staging = self.staging.clone();
         let staged = self.env.run_blocking(move || staging.finish(id, pieces, applied, descriptor)).await;
-        let staged = staged
-            .inspect_err(|error| tracing::warn!(range = %self.range, %error, "cannot stage a snapshot"));
+        let staged =
+            staged.inspect_err(|error| tracing::warn!(range = %self.id, %error, "cannot stage a snapshot"));
         let Ok(Some(staged)) = staged else { return Some(Response::Piece(false)) };
         let staged = staged.claiming(claim);
         let snapshot: SnapshotOf<Types, RangeSnapshot> =

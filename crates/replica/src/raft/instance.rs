@@ -515,7 +515,7 @@ impl Shared {
         let raft = match self.parts.build(lender).await {
             Ok(raft) => raft,
             Err(error) => {
-                tracing::error!(range = %self.parts.peers.range, %error, "cannot end the hibernation");
+                tracing::error!(range = %self.parts.peers.group, %error, "cannot end the hibernation");
                 self.close();
                 return None;
             }

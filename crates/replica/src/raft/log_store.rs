@@ -22,7 +22,7 @@ use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use base::RangeId;
+use base::GroupId;
 use base::env::Env;
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
@@ -56,7 +56,7 @@ pub(crate) type PurgeGuard = Option<Arc<dyn Engine>>;
 pub(crate) struct LogStore(Arc<Shared>);
 
 struct Shared {
-    range: RangeId,
+    group: GroupId,
     env: Env,
     engine: Arc<dyn Engine>,
     writer: Arc<LogWriter>,
@@ -167,8 +167,8 @@ impl Size {
     }
 }
 
-fn corrupt(range: RangeId, what: impl std::fmt::Display) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("log of {range}: {what}"))
+fn corrupt(group: GroupId, what: impl std::fmt::Display) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("log of {group}: {what}"))
 }
 
 fn failed(e: storage::Error) -> io::Error {
@@ -176,9 +176,9 @@ fn failed(e: storage::Error) -> io::Error {
 }
 
 /// Whether the data engine holds anything that the range has applied.
-fn has_applied(range: RangeId, guard: &PurgeGuard) -> io::Result<bool> {
+fn has_applied(group: GroupId, guard: &PurgeGuard) -> io::Result<bool> {
     let Some(data) = guard else { return Ok(false) };
-    let key = keys::range_state_key(range, RangeState::Applied);
+    let key = keys::range_state_key(group, RangeState::Applied);
     Ok(data.get(Space::Local, &key).map_err(failed)?.is_some())
 }
 
@@ -187,17 +187,17 @@ fn has_applied(range: RangeId, guard: &PurgeGuard) -> io::Result<bool> {
 /// A follower applies committed entries before they are in its log on disk. If they replace entries of an earlier
 /// leader, a crash can leave those in the log.
 fn contradicted(
-    range: RangeId,
+    group: GroupId,
     log: &dyn Engine,
     data: &dyn Engine,
     last: LogId,
 ) -> io::Result<Option<LogId>> {
     let applied =
-        data.get(Space::Local, &keys::range_state_key(range, RangeState::Applied)).map_err(failed)?;
-    let applied = applied.map(|bytes| Applied::decode(&bytes)).transpose().map_err(|e| corrupt(range, e))?;
+        data.get(Space::Local, &keys::range_state_key(group, RangeState::Applied)).map_err(failed)?;
+    let applied = applied.map(|bytes| Applied::decode(&bytes)).transpose().map_err(|e| corrupt(group, e))?;
     let Some(applied) = applied.and_then(|applied| applied.last) else { return Ok(None) };
-    let differs = match log.get(Space::Log, &keys::entry_key(range, applied.index)).map_err(failed)? {
-        Some(entry) => Entry::decode(&entry).map_err(|e| corrupt(range, e))?.id != applied,
+    let differs = match log.get(Space::Log, &keys::entry_key(group, applied.index)).map_err(failed)? {
+        Some(entry) => Entry::decode(&entry).map_err(|e| corrupt(group, e))?.id != applied,
         None => last.index < applied.index && last.term > applied.term,
     };
     Ok(differs.then_some(applied))
@@ -206,50 +206,50 @@ fn contradicted(
 impl LogStore {
     /// Opens the log of a range.
     pub(crate) fn open(
-        range: RangeId,
+        group: GroupId,
         env: Env,
         engine: Arc<dyn Engine>,
         writer: Arc<LogWriter>,
         guard: PurgeGuard,
         bugs: Bugs,
     ) -> io::Result<LogStore> {
-        let get = |state| engine.get(Space::Log, &keys::raft_state_key(range, state)).map_err(failed);
+        let get = |state| engine.get(Space::Log, &keys::raft_state_key(group, state)).map_err(failed);
         let decode_id = |bytes: Option<bytes::Bytes>| -> io::Result<Option<LogId>> {
-            bytes.map(|b| LogId::decode(&b)).transpose().map_err(|e| corrupt(range, e))
+            bytes.map(|b| LogId::decode(&b)).transpose().map_err(|e| corrupt(group, e))
         };
         let vote =
-            get(RaftState::Vote)?.map(|b| Vote::decode(&b)).transpose().map_err(|e| corrupt(range, e))?;
+            get(RaftState::Vote)?.map(|b| Vote::decode(&b)).transpose().map_err(|e| corrupt(group, e))?;
         let mut purged = decode_id(get(RaftState::Purged)?)?;
         let committed = decode_id(get(RaftState::Committed)?)?;
 
-        let (lower, upper) = keys::entry_span(range, purged.map_or(0, |id| id.index + 1), u64::MAX);
+        let (lower, upper) = keys::entry_span(group, purged.map_or(0, |id| id.index + 1), u64::MAX);
         let snapshot = engine.snapshot().map_err(failed)?;
         let options = CursorOptions::within(lower.clone(), upper.clone());
         let mut cursor = snapshot.cursor(Space::Log, options).map_err(failed)?;
         let mut there = None;
         if cursor.seek_to_first().map_err(failed)? {
-            let (_, index) = keys::decode_entry_key(cursor.key()).map_err(|e| corrupt(range, e))?;
+            let (_, index) = keys::decode_entry_key(cursor.key()).map_err(|e| corrupt(group, e))?;
             there = Some(index);
         }
-        if purged.is_none() && there != Some(0) && has_applied(range, &guard)? {
+        if purged.is_none() && there != Some(0) && has_applied(group, &guard)? {
             // The range was split off. No replica has its entry 0, which stands for the state of the parent at the split.
             purged = Some(LogId::default());
         }
         let mut last = purged;
         let mut first = there.unwrap_or_else(|| purged.map_or(0, |id| id.index + 1));
         if cursor.seek_to_last().map_err(failed)? {
-            let entry = Entry::decode(cursor.value()).map_err(|e| corrupt(range, e))?;
+            let entry = Entry::decode(cursor.value()).map_err(|e| corrupt(group, e))?;
             last = last.max(Some(entry.id));
         }
         drop(cursor);
         if let (Some(data), Some(end)) = (&guard, last)
-            && let Some(applied) = contradicted(range, &*engine, &**data, end)?
+            && let Some(applied) = contradicted(group, &*engine, &**data, end)?
         {
             // The entries up to the applied one are not needed. Those after it follow an entry that was replaced, so
             // they can never be committed. T13: the applied state takes their place only when it is durable.
-            tracing::info!(%range, %applied, "deleting log entries that a later leader has replaced");
+            tracing::info!(range = %group, %applied, "deleting log entries that a later leader has replaced");
             data.sync().map_err(failed)?;
-            let key = keys::raft_state_key(range, RaftState::Purged);
+            let key = keys::raft_state_key(group, RaftState::Purged);
             let delete = |batch: &mut storage::WriteBatch| {
                 batch.delete_range(Space::Log, &lower, &upper);
                 batch.put(Space::Log, &key, &applied.encode());
@@ -271,7 +271,7 @@ impl LogStore {
         let (announced, state) = (AtomicU64::new(0), Mutex::new(state));
         let hides_lease = AtomicBool::new(false);
         Ok(LogStore(Arc::new(Shared {
-            range,
+            group,
             env,
             engine,
             writer,
@@ -352,7 +352,7 @@ impl LogStore {
 
     /// NW3: from now on, the roster has each term before a vote of it is stored.
     pub(crate) fn report_terms(&self, roster: Arc<range::Roster>) {
-        self.0.roster.get_or_init(|| roster).set_term(self.0.range, self.vote().map(|vote| vote.term));
+        self.0.roster.get_or_init(|| roster).set_term(self.0.group, self.vote().map(|vote| vote.term));
     }
 
     /// The last entry.
@@ -384,13 +384,13 @@ impl LogStore {
     /// The applied entry that a crash would leave in the data engine.
     pub(crate) fn durably_applied(&self) -> io::Result<Option<LogId>> {
         let Some(data) = &self.0.guard else { return Ok(None) };
-        let key = keys::range_state_key(self.0.range, RangeState::Applied);
+        let key = keys::range_state_key(self.0.group, RangeState::Applied);
         let bytes = match self.0.bugs.has(Bug::PurgeBeyondDurable) {
             true => data.get(Space::Local, &key),
             false => data.get_durable(Space::Local, &key),
         };
         let bytes = bytes.map_err(failed)?;
-        let applied = bytes.map(|b| Applied::decode(&b)).transpose().map_err(|e| corrupt(self.0.range, e))?;
+        let applied = bytes.map(|b| Applied::decode(&b)).transpose().map_err(|e| corrupt(self.0.group, e))?;
         Ok(applied.and_then(|a| a.last))
     }
 
@@ -404,7 +404,7 @@ impl LogStore {
         self.0.env.run_blocking(move || data.sync()).await.map_err(failed)?;
         match covered(self.durably_applied()?) {
             true => Ok(()),
-            false => Err(corrupt(self.0.range, format!("purge up to {upto}, which is not applied here"))),
+            false => Err(corrupt(self.0.group, format!("purge up to {upto}, which is not applied here"))),
         }
     }
 
@@ -460,7 +460,7 @@ impl LogStore {
             let mut chunk;
             (chunk, bytes) = self.read_engine(at, end, bytes).await?;
             if chunk.len() as u64 != end - at && bytes > 0 {
-                return Err(corrupt(self.0.range, format!("entries [{at}, {end}) are not all there")));
+                return Err(corrupt(self.0.group, format!("entries [{at}, {end}) are not all there")));
             }
             out.append(&mut chunk);
             at = end;
@@ -471,9 +471,9 @@ impl LogStore {
     /// Reads what the engine has of the entries `[from, to)`, in one call, until `left` bytes are used up. Also returns
     /// how many are not.
     async fn read_engine(&self, from: u64, to: u64, mut left: usize) -> io::Result<(Vec<RaftEntry>, usize)> {
-        let (range, engine) = (self.0.range, self.0.engine.clone());
+        let (group, engine) = (self.0.group, self.0.engine.clone());
         let mut read = move || -> io::Result<(Vec<RaftEntry>, usize)> {
-            let (lower, upper) = keys::entry_span(range, from, to);
+            let (lower, upper) = keys::entry_span(group, from, to);
             let snapshot = engine.snapshot().map_err(failed)?;
             let mut cursor =
                 snapshot.cursor(Space::Log, CursorOptions::within(lower, upper)).map_err(failed)?;
@@ -482,12 +482,12 @@ impl LogStore {
             while more {
                 let bytes = bytes::Bytes::copy_from_slice(cursor.value());
                 left = left.saturating_sub(bytes.len());
-                let entry = Entry::decode_shared(bytes).map_err(|e| corrupt(range, e))?;
+                let entry = Entry::decode_shared(bytes).map_err(|e| corrupt(group, e))?;
                 let expected = from + out.len() as u64;
                 if entry.id.index != expected {
-                    return Err(corrupt(range, format!("entry {} where {expected} should be", entry.id)));
+                    return Err(corrupt(group, format!("entry {} where {expected} should be", entry.id)));
                 }
-                out.push(entry_to(entry).map_err(|e| corrupt(range, e))?);
+                out.push(entry_to(entry).map_err(|e| corrupt(group, e))?);
                 more = left > 0 && cursor.next().map_err(failed)?;
             }
             Ok((out, left))
@@ -555,14 +555,14 @@ impl RaftLogStorage<Types> for LogStore {
         let vote = vote_from(vote);
         self.0.entered_term.store(vote.term, Ordering::Release);
         if let Some(roster) = self.0.roster.get() {
-            roster.set_term(self.0.range, Some(vote.term));
+            roster.set_term(self.0.group, Some(vote.term));
         }
         if self.vote() == Some(vote) {
             // After `hide_lease`, the first message of the leader.
             return Ok(());
         }
         let (tx, rx) = oneshot::channel();
-        let key = keys::raft_state_key(self.0.range, RaftState::Vote);
+        let key = keys::raft_state_key(self.0.group, RaftState::Vote);
         let done: Done = Box::new(move |result| drop(tx.send(result.clone())));
         self.0.writer.enqueue(true, |batch| batch.put(Space::Log, &key, &vote.encode()), Some(done));
         match rx.await {
@@ -596,7 +596,7 @@ impl RaftLogStorage<Types> for LogStore {
         I: IntoIterator<Item = RaftEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let range = self.0.range;
+        let group = self.0.group;
         let mut encoded: Vec<(u64, Vec<u8>)> = Vec::with_capacity(1);
         let mut traces = Vec::new();
         let mut state = self.0.state.lock();
@@ -605,7 +605,7 @@ impl RaftLogStorage<Types> for LogStore {
             let expected = state.last.map_or(0, |last| last.index + 1);
             // openraft counts from 0 and never leaves a hole; what breaks this would be lost on restart.
             if id.index != expected && state.last.is_some() {
-                return Err(corrupt(range, format!("append of {id} where {expected} should be")));
+                return Err(corrupt(group, format!("append of {id} where {expected} should be")));
             }
             if state.last.is_none() {
                 state.first = id.index;
@@ -640,12 +640,12 @@ impl RaftLogStorage<Types> for LogStore {
                 // Called while the writer is locked: it waits for announced entries, and receives these now.
                 self.settle();
                 for (index, bytes) in &encoded {
-                    batch.put(Space::Log, &keys::entry_key(range, *index), bytes);
+                    batch.put(Space::Log, &keys::entry_key(group, *index), bytes);
                 }
                 if let Some(committed) = committed {
                     batch.put(
                         Space::Log,
-                        &keys::raft_state_key(range, RaftState::Committed),
+                        &keys::raft_state_key(group, RaftState::Committed),
                         &committed.encode(),
                     );
                 }
@@ -666,7 +666,7 @@ impl RaftLogStorage<Types> for LogStore {
             state.size.truncate(from);
             state.last = last.as_ref().map(log_id_from).max(state.purged);
         }
-        let (start, end) = keys::entry_span(self.0.range, from, u64::MAX);
+        let (start, end) = keys::entry_span(self.0.group, from, u64::MAX);
         self.0.writer.enqueue(true, |batch| batch.delete_range(Space::Log, &start, &end), None);
         Ok(())
     }
@@ -696,8 +696,8 @@ impl RaftLogStorage<Types> for LogStore {
             first
         };
         // Not synced: after a crash it is there again, and purged again.
-        let (start, end) = keys::entry_span(self.0.range, first, upto.index + 1);
-        let key = keys::raft_state_key(self.0.range, RaftState::Purged);
+        let (start, end) = keys::entry_span(self.0.group, first, upto.index + 1);
+        let key = keys::raft_state_key(self.0.group, RaftState::Purged);
         self.0.writer.enqueue(
             false,
             |batch| {
@@ -721,7 +721,7 @@ mod tests {
     use super::*;
     use crate::metrics::Metrics;
 
-    const RANGE: RangeId = RangeId(1);
+    const RANGE: GroupId = GroupId(1);
 
     fn log_id(index: u64) -> RaftLogId {
         log_id_to(LogId { term: 1, index })

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::env::{Env, Rng};
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use bytes::Bytes;
 use futures::stream::{BoxStream, Stream};
 use openraft::OptionalSend;
@@ -325,7 +325,7 @@ pub trait Transport: Send + Sync + 'static {
     fn call(
         &self,
         to: NodeId,
-        range: RangeId,
+        group: GroupId,
         message: Message,
         within: Duration,
     ) -> BoxFuture<'static, Result<Reply, TransportError>>;
@@ -336,7 +336,7 @@ pub trait Transport: Send + Sync + 'static {
     }
 
     /// Sends appends without entries that need no reply, to a node that has a [`Transport::round_trip`]. They may get lost.
-    fn tell_committed(&self, _to: NodeId, _notices: Vec<(RangeId, Message)>) {}
+    fn tell_committed(&self, _to: NodeId, _notices: Vec<(GroupId, Message)>) {}
 
     /// Sends the heartbeats of many ranges in one call, over the direct connection. The future gives `None` if there is no
     /// reply. There is no future if the node is not known to understand the call.
@@ -359,7 +359,7 @@ impl Transport for NoTransport {
     fn call(
         &self,
         to: NodeId,
-        _: RangeId,
+        _: GroupId,
         _: Message,
         _: Duration,
     ) -> BoxFuture<'static, Result<Reply, TransportError>> {
@@ -408,7 +408,7 @@ impl Drop for Waiting {
 /// Creates a [`Peer`] for each other replica of the range.
 #[derive(Clone)]
 pub(super) struct Peers {
-    pub(super) range: RangeId,
+    pub(super) group: GroupId,
     pub(super) transport: Arc<dyn Transport>,
     pub(super) lease: Arc<Lease>,
     pub(super) quiescent: Arc<AtomicBool>,
@@ -423,7 +423,7 @@ pub(super) struct Peers {
 /// Sends messages to one other replica of the range.
 pub(super) struct Peer {
     node: NodeId,
-    range: RangeId,
+    group: GroupId,
     transport: Arc<dyn Transport>,
     lease: Arc<Lease>,
     quiescent: Arc<AtomicBool>,
@@ -459,7 +459,7 @@ impl Peers {
         let quiescent = self.quiescent.clone();
         Peer {
             node,
-            range: self.range,
+            group: self.group,
             transport,
             lease,
             quiescent,
@@ -479,7 +479,7 @@ impl Peers {
 impl Peer {
     async fn call(&self, request: Request, within: Duration) -> Result<Response, Unreachable<Types>> {
         let _waiting = Waiting::begin(&self.hibernation);
-        match self.transport.call(self.node, self.range, Message(request), within).await {
+        match self.transport.call(self.node, self.group, Message(request), within).await {
             Ok(Reply(response)) => Ok(response),
             Err(e) => Err(Unreachable::new(&e)),
         }
@@ -502,7 +502,7 @@ impl Peer {
         is_pipelined: bool,
     ) -> impl Future<Output = Result<Appended, Unreachable<Types>>> + Send + use<> {
         use Appended::{Conflict, Partial, Success};
-        let (node, range, term, lease) = (self.node, self.range, rpc.vote.leader_id.term, self.lease.clone());
+        let (node, group, term, lease) = (self.node, self.group, rpc.vote.leader_id.term, self.lease.clone());
         let (transport, log_retention) = (self.transport.clone(), self.log_retention.clone());
         // Entries that the follower has acknowledged in this term stay in its log, unless the follower loses data.
         let prev = rpc.prev_log_id.as_ref().map(|prev| prev.index);
@@ -515,7 +515,7 @@ impl Peer {
         let sent = lease.stamp();
         let variant = if is_pipelined { Request::Pipelined } else { Request::Append };
         let message = Message(variant(rpc, self.quiescent.load(Ordering::Relaxed)));
-        let calling = self.transport.call(node, range, message, within);
+        let calling = self.transport.call(node, group, message, within);
         async move {
             match calling.await.map_err(|e| Unreachable::new(&e))? {
                 Reply(Response::LogLost) => {
@@ -525,10 +525,10 @@ impl Peer {
                 // The follower has lost entries, unless it was reset meanwhile. openraft would send the following
                 // entries forever.
                 Reply(Response::Append(Conflict)) if condemns || (expected && has_prev(&log_retention)) => {
-                    tracing::warn!(%range, %node, ?prev, "a follower has lost acknowledged log entries");
+                    tracing::warn!(range = %group, %node, ?prev, "a follower has lost acknowledged log entries");
                     log_retention.has_lost_log(node);
                     // If this message is lost, the next heartbeat detects the same.
-                    let _lost = transport.call(node, range, Message(Request::LogLost), within).await;
+                    let _lost = transport.call(node, group, Message(Request::LogLost), within).await;
                     Err(log_lost(node))
                 }
                 // The follower has acknowledged the entry since the message was sent, for example with a snapshot. Or it
@@ -557,7 +557,7 @@ impl Peer {
     ) -> BoxFuture<'static, Answer> {
         let waiting = Waiting::begin(&self.hibernation);
         self.commit_notifier.sends(&mut rpc);
-        self.follower.accompany(self.range);
+        self.follower.accompany(self.group);
         let conclude = self.conclusion(&rpc);
         let sending = self.append_as(rpc, REPLY_WAIT_MAX, is_pipelined);
         Box::pin(async move {
@@ -616,10 +616,10 @@ impl Peer {
             return Err(Unreachable::from_string("a snapshot without data"));
         };
         let unreadable = |e: storage::Error| Unreachable::new(&e);
-        let mut pieces = Pieces::new(self.range, contents.clone()).map_err(unreadable)?;
+        let mut pieces = Pieces::new(self.group, contents.clone()).map_err(unreadable)?;
         let (id, mut number) = (self.rng.next_u64(), 0);
         let progress =
-            SnapshotProgress { range: self.range, to: self.node, began: self.env.clock().wall(), bytes: 0 };
+            SnapshotProgress { range: self.group, to: self.node, began: self.env.clock().wall(), bytes: 0 };
         let listed = self.snapshot_rate.sending.begin(id, progress);
         let sending = self.log_retention.sends(self.node, pieces.applied.last.map_or(0, |last| last.index));
         let turns = self.snapshot_rate.turns(self.node);
@@ -636,7 +636,7 @@ impl Peer {
             if number == 0 && turn.is_none() && pieces.has_more() {
                 // It waits without the memory of a piece and a cursor.
                 drop(piece);
-                pieces = Pieces::new(self.range, contents.clone()).map_err(unreadable)?;
+                pieces = Pieces::new(self.group, contents.clone()).map_err(unreadable)?;
                 sending.waits(true);
                 turn = tokio::time::timeout(TURN_WAIT_MAX, turns.acquire()).await.ok().and_then(Result::ok);
                 sending.waits(false);
@@ -705,7 +705,7 @@ impl RaftNetworkV2<Types> for Peer {
         let _waiting = Waiting::begin(&self.hibernation);
         if self.commit_notifier.is_caught_up(&rpc) {
             let acknowledged = rpc.prev_log_id;
-            self.follower.defer(self.range, rpc, self.quiescent.clone(), self.commit_notifier.is_urgent());
+            self.follower.defer(self.group, rpc, self.quiescent.clone(), self.commit_notifier.is_urgent());
             return Ok(Ok(acknowledged));
         }
         self.commit_notifier.sends(&mut rpc);
@@ -810,7 +810,7 @@ mod tests {
         fn call(
             &self,
             _: NodeId,
-            _: RangeId,
+            _: GroupId,
             _: Message,
             _: Duration,
         ) -> BoxFuture<'static, Result<Reply, TransportError>> {
@@ -829,7 +829,7 @@ mod tests {
         let within = Duration::from_secs(1);
         let mut peers = Peers {
             hibernation: Arc::default(),
-            range: R1,
+            group: R1,
             follower_nodes: Arc::default(),
             bugs: Bugs::default(),
             transport: Arc::new(Empty),

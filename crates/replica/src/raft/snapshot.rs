@@ -19,7 +19,7 @@
 use std::sync::{Arc, Weak};
 
 use base::version::{ClusterVersion, Version};
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 use parking_lot::Mutex;
 use proto::wire::Durable;
 use proto::wire::replication::Applied;
@@ -91,9 +91,9 @@ pub(crate) struct DataSpan {
 }
 
 /// Where all data of a range lie, if its Raft group has these keys. In the order of the parts, and then of the keys.
-pub(crate) fn range_spans(range: RangeId, of: &[Span]) -> Vec<DataSpan> {
+pub(crate) fn range_spans(group: GroupId, of: &[Span]) -> Vec<DataSpan> {
     let data_span = |part, space, (start, end)| DataSpan { part, space, start, end };
-    let mut spans = vec![data_span(0, Space::Local, keys::range_span(range))];
+    let mut spans = vec![data_span(0, Space::Local, keys::range_span(group))];
     for span in of {
         spans.push(data_span(1, Space::Mvcc, keys::mvcc_span(span)));
         spans.extend(
@@ -108,7 +108,7 @@ pub(crate) fn range_spans(range: RangeId, of: &[Span]) -> Vec<DataSpan> {
 
 /// Divides a snapshot into pieces.
 pub(crate) struct Pieces {
-    range: RangeId,
+    group: GroupId,
     contents: Arc<dyn Snapshot>,
     left: std::vec::IntoIter<DataSpan>,
     at: Option<(Space, Box<dyn Cursor>)>,
@@ -117,22 +117,22 @@ pub(crate) struct Pieces {
 }
 
 impl Pieces {
-    pub fn new(range: RangeId, contents: Arc<dyn Snapshot>) -> Result<Pieces> {
+    pub fn new(group: GroupId, contents: Arc<dyn Snapshot>) -> Result<Pieces> {
         let get = |state| {
-            let found = contents.get(Space::Local, &keys::range_state_key(range, state))?;
-            found.ok_or_else(|| Error::Corrupt(format!("{range} lacks its {state:?}")))
+            let found = contents.get(Space::Local, &keys::range_state_key(group, state))?;
+            found.ok_or_else(|| Error::Corrupt(format!("{group} lacks its {state:?}")))
         };
         let applied = Applied::decode(&get(RangeState::Applied)?)?;
         let descriptor = RangeDescriptor::decode(&get(RangeState::Descriptor)?)?;
-        let mut left = range_spans(range, descriptor.spans());
+        let mut left = range_spans(group, descriptor.spans());
         if Bugs::default().has(Bug::SnapshotWithoutGuests) {
-            left = range_spans(range, std::slice::from_ref(&descriptor.span));
+            left = range_spans(group, std::slice::from_ref(&descriptor.span));
         }
         if Bugs::default().has(Bug::SnapshotWithoutRecords) {
             left.retain(|span| span.part < 2);
         }
         let left = left.into_iter();
-        Ok(Pieces { range, left, at: None, applied, descriptor, contents })
+        Ok(Pieces { group, left, at: None, applied, descriptor, contents })
     }
 
     /// Whether there are pieces after the one that was taken last.
@@ -154,7 +154,7 @@ impl Pieces {
                 continue;
             };
             let space = *space;
-            if !is_private(self.range, space, cursor.key()) {
+            if !is_private(self.group, space, cursor.key()) {
                 piece.put(space, cursor.key(), cursor.value());
             }
             if !cursor.next()? {
@@ -169,16 +169,16 @@ impl Pieces {
 }
 
 /// State of the sender's replica that is not part of a snapshot.
-fn is_private(range: RangeId, space: Space, key: &[u8]) -> bool {
+fn is_private(group: GroupId, space: Space, key: &[u8]) -> bool {
     let private = [RangeState::Replication, RangeState::Overtaken, RangeState::Quarantined];
-    space == Space::Local && private.iter().any(|state| key == keys::range_state_key(range, *state))
+    space == Space::Local && private.iter().any(|state| key == keys::range_state_key(group, *state))
 }
 
 // -- the receiver -------------------------------------------------------------------------------------------
 
 /// Stages pieces until all have arrived.
 pub(crate) struct Staging {
-    range: RangeId,
+    group: GroupId,
     data: Arc<dyn Engine>,
     version: ClusterVersion,
     progress: Mutex<Progress>,
@@ -195,8 +195,8 @@ struct Progress {
 }
 
 impl Staging {
-    pub fn new(range: RangeId, data: Arc<dyn Engine>, version: ClusterVersion) -> Staging {
-        Staging { range, data, version, progress: Mutex::default() }
+    pub fn new(group: GroupId, data: Arc<dyn Engine>, version: ClusterVersion) -> Staging {
+        Staging { group, data, version, progress: Mutex::default() }
     }
 
     /// Stages a piece. `false` if it does not follow the last one: the sender has to start again.
@@ -207,10 +207,10 @@ impl Staging {
             if progress.in_use.strong_count() > 0 {
                 return Ok(false);
             }
-            let (start, end) = keys::staged_span(self.range);
+            let (start, end) = keys::staged_span(self.group);
             batch.delete_range(Space::Local, &start, &end);
             let descriptor =
-                self.data.get(Space::Local, &keys::range_state_key(self.range, RangeState::Descriptor))?;
+                self.data.get(Space::Local, &keys::range_state_key(self.group, RangeState::Descriptor))?;
             let ingests = descriptor.is_none() || self.version.is_active(Version::RELEASE_0_4);
             progress.writer = ingests.then(|| self.data.sorted_writer());
         } else if (progress.id, progress.next) != (id, number) || number == CLOSED {
@@ -222,7 +222,7 @@ impl Staging {
         progress.next = CLOSED;
         let rest = writer.as_mut().map(|writer| divert(writes, &mut **writer)).transpose()?;
         let staged = rest.as_ref().map_or(writes, WriteBatch::as_bytes);
-        batch.put(Space::Local, &keys::staged_key(self.range, number), staged);
+        batch.put(Space::Local, &keys::staged_key(self.group, number), staged);
         self.data.write(&batch)?;
         (progress.id, progress.next, progress.writer) = (id, number + 1, writer);
         Ok(true)
@@ -288,7 +288,7 @@ fn ingest(data: &dyn Engine, range: &RangeDescriptor, sorted: &mut Option<Sorted
 /// here. Can be repeated if the disk was full.
 pub(crate) fn install(
     data: &dyn Engine,
-    range: RangeId,
+    group: GroupId,
     old: Option<&RangeDescriptor>,
     staged: &Staged,
 ) -> Result<bool> {
@@ -298,14 +298,14 @@ pub(crate) fn install(
     match (&staged.sorted, old) {
         (Some(sorted), None) => {
             ingest(data, new, &mut sorted.lock())?;
-            batch.delete(Space::Local, &keys::staged_key(range, INGESTING));
+            batch.delete(Space::Local, &keys::staged_key(group, INGESTING));
         }
         (Some(sorted), Some(_)) => {
             let sorted = sorted.lock();
-            let used = || Error::Corrupt(format!("the snapshot of {range} was ingested by an empty replica"));
+            let used = || Error::Corrupt(format!("the snapshot of {group} was ingested by an empty replica"));
             // CU1
             let retained = retained::retain(data, sorted.as_ref().ok_or_else(used)?)?;
-            batch.put(Space::Local, &keys::staged_key(range, staged.pieces), &retained);
+            batch.put(Space::Local, &keys::staged_key(group, staged.pieces), &retained);
             receipt = Some(retained);
         }
         (None, _) => {}
@@ -313,7 +313,7 @@ pub(crate) fn install(
     let keeps_rows =
         staged.sorted.is_some() && (old.is_none() || Bugs::default().has(Bug::SnapshotKeepsOldRows));
     let replaced: SpanSet = old.into_iter().chain([new]).flat_map(RangeDescriptor::spans).cloned().collect();
-    for DataSpan { space, start, end, .. } in range_spans(range, replaced.spans()) {
+    for DataSpan { space, start, end, .. } in range_spans(group, replaced.spans()) {
         if space != Space::Mvcc || !keeps_rows {
             batch.delete_range(space, &start, &end);
         }
@@ -321,7 +321,7 @@ pub(crate) fn install(
     let overtaken = missing_spans::note(data, old, Some(new), &mut batch)?;
     let format = if receipt.is_some() { RETAINING_MARK_FORMAT } else { MARK_FORMAT };
     let mark = [&[format][..], &staged.pieces.to_be_bytes()].concat();
-    batch.put(Space::Local, &keys::range_state_key(range, RangeState::Replication), &mark);
+    batch.put(Space::Local, &keys::range_state_key(group, RangeState::Replication), &mark);
     // This sync makes the staged pieces durable too.
     data.write_reserved(&batch, true)?;
     if let Some(receipt) = &receipt {
@@ -329,12 +329,12 @@ pub(crate) fn install(
         data.ingest(&retained::recall(data, receipt)?)?;
     }
     // Pieces without rows may use the reserve of the disk: each further attempt would ingest the files again.
-    write_pieces(data, range, staged.pieces, |piece| {
+    write_pieces(data, group, staged.pieces, |piece| {
         if receipt.is_some() { data.write_reserved(piece, false) } else { data.write(piece) }
     })?;
     // CU3
     if let Some(Err(error)) = receipt.map(|receipt| retained::release(data, &receipt)) {
-        tracing::warn!(%range, %error, "cannot delete the files of a snapshot; the next start does it");
+        tracing::warn!(range = %group, %error, "cannot delete the files of a snapshot; the next start does it");
     }
     Ok(overtaken)
 }
@@ -357,36 +357,36 @@ pub(crate) fn recover_snapshots(data: &dyn Engine) -> Result<()> {
 }
 
 /// Finishes an interrupted installation, which has left `mark`.
-fn resume(data: &dyn Engine, range: RangeId, mark: &[u8]) -> Result<()> {
+fn resume(data: &dyn Engine, group: GroupId, mark: &[u8]) -> Result<()> {
     let unknown =
-        || Error::Corrupt(format!("the mark of the unfinished snapshot of {range} has an unknown format"));
+        || Error::Corrupt(format!("the mark of the unfinished snapshot of {group} has an unknown format"));
     let [format @ (MARK_FORMAT | RETAINING_MARK_FORMAT), pieces @ ..] = mark else { return Err(unknown()) };
     let pieces = u64::from_be_bytes(pieces.try_into().map_err(|_| unknown())?);
     if *format == RETAINING_MARK_FORMAT && !Bugs::default().has(Bug::ResumeWithoutIngesting) {
         base::sometimes!("a start ingested the rows of an interrupted snapshot");
         // CU2: nothing else has written to these keys since the mark, so a second ingestion changes nothing.
-        data.ingest(&retained::recall(data, &staged_piece(data, range, pieces)?)?)?;
+        data.ingest(&retained::recall(data, &staged_piece(data, group, pieces)?)?)?;
     }
-    write_pieces(data, range, pieces, |piece| data.write_reserved(piece, false))
+    write_pieces(data, group, pieces, |piece| data.write_reserved(piece, false))
 }
 
-fn staged_piece(data: &dyn Engine, range: RangeId, number: u64) -> Result<bytes::Bytes> {
-    let piece = data.get(Space::Local, &keys::staged_key(range, number))?;
-    piece.ok_or_else(|| Error::Corrupt(format!("a piece of the snapshot of {range} is missing")))
+fn staged_piece(data: &dyn Engine, group: GroupId, number: u64) -> Result<bytes::Bytes> {
+    let piece = data.get(Space::Local, &keys::staged_key(group, number))?;
+    piece.ok_or_else(|| Error::Corrupt(format!("a piece of the snapshot of {group} is missing")))
 }
 
 fn write_pieces(
     data: &dyn Engine,
-    range: RangeId,
+    group: GroupId,
     pieces: u64,
     write: impl Fn(&WriteBatch) -> Result<()>,
 ) -> Result<()> {
     for number in 0..pieces {
-        write(&WriteBatch::from_bytes(&staged_piece(data, range, number)?)?)?;
+        write(&WriteBatch::from_bytes(&staged_piece(data, group, number)?)?)?;
     }
     let mut last = WriteBatch::new();
-    last.delete(Space::Local, &keys::range_state_key(range, RangeState::Replication));
-    let (start, end) = keys::staged_span(range);
+    last.delete(Space::Local, &keys::range_state_key(group, RangeState::Replication));
+    let (start, end) = keys::staged_span(group);
     last.delete_range(Space::Local, &start, &end);
     data.write_reserved(&last, true)
 }
@@ -418,9 +418,9 @@ fn delete_staged(data: &dyn Engine) -> Result<()> {
 
 /// Transfers a snapshot without a network.
 #[cfg(test)]
-pub(crate) fn transfer(range: RangeId, from: Arc<dyn Snapshot>, to: Arc<dyn Engine>) -> Staged {
+pub(crate) fn transfer(group: GroupId, from: Arc<dyn Snapshot>, to: Arc<dyn Engine>) -> Staged {
     let (mut pieces, staging) =
-        (Pieces::new(range, from).unwrap(), Staging::new(range, to, ClusterVersion::new(Version::NEWEST)));
+        (Pieces::new(group, from).unwrap(), Staging::new(group, to, ClusterVersion::new(Version::NEWEST)));
     let mut number = 0;
     while let Some(piece) = pieces.next().unwrap() {
         assert!(staging.take(1, number, piece.as_bytes()).unwrap());
@@ -438,7 +438,7 @@ mod tests {
 
     use super::*;
 
-    const RANGE: RangeId = RangeId(7);
+    const RANGE: GroupId = GroupId(7);
 
     fn descriptor(end: &str) -> RangeDescriptor {
         let span = Span::new(Key::from(&b"a"[..]), Key::from(end.as_bytes()));

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use parking_lot::Mutex;
 
 /// A snapshot on its way to another node.
 #[derive(Clone, Copy, Debug)]
 pub struct SnapshotProgress {
-    /// The range.
-    pub range: RangeId,
+    /// The Raft group.
+    pub range: GroupId,
     /// The receiver.
     pub to: NodeId,
     /// When it began, in nanoseconds since 1970.

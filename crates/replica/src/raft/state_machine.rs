@@ -10,7 +10,7 @@
 use std::io;
 use std::sync::Arc;
 
-use base::RangeId;
+use base::GroupId;
 use base::env::Env;
 use base::invariant::Violation;
 use futures::{Stream, TryStreamExt};
@@ -104,7 +104,7 @@ pub(crate) struct Listeners {
 
 /// Applies the committed entries of one range to the data engine.
 pub(crate) struct StateMachine {
-    range: RangeId,
+    group: GroupId,
     env: Env,
     data: Arc<dyn Engine>,
     log: LogStore,
@@ -142,7 +142,7 @@ fn failed(e: Error) -> io::Error {
 impl StateMachine {
     /// Loads the applied state of a range.
     pub(crate) fn open(
-        range: RangeId,
+        group: GroupId,
         env: Env,
         data: Arc<dyn Engine>,
         log: LogStore,
@@ -150,12 +150,12 @@ impl StateMachine {
         metrics: Metrics,
         bugs: Bugs,
     ) -> io::Result<(StateMachine, Changes)> {
-        let get = |state| data.get(Space::Local, &keys::range_state_key(range, state)).map_err(failed);
+        let get = |state| data.get(Space::Local, &keys::range_state_key(group, state)).map_err(failed);
         let descriptor = get(RangeState::Descriptor)?.map(|bytes| RangeDescriptor::decode(&bytes));
         let descriptor = descriptor.transpose().map_err(|e| io::Error::new(io::ErrorKind::InvalidData, e))?;
         let applied = match get(RangeState::Applied)? {
             Some(bytes) => Applied::decode(&bytes)
-                .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("{range}: {e}")))?,
+                .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("{group}: {e}")))?,
             None => Applied::default(),
         };
         if let Some(last) = applied.last {
@@ -167,7 +167,7 @@ impl StateMachine {
         let Listeners { log_grown, pending_splits, neighbours, check_snapshots } = listeners;
         let last_write = LastWrite::default();
         let machine = StateMachine {
-            range,
+            group,
             env,
             data,
             log,
@@ -194,7 +194,7 @@ impl StateMachine {
     }
 
     fn corrupt(&self, what: impl std::fmt::Display) -> io::Error {
-        io::Error::new(io::ErrorKind::InvalidData, format!("{}: {what}", self.range))
+        io::Error::new(io::ErrorKind::InvalidData, format!("{}: {what}", self.group))
     }
 
     /// T6: no entry is left out. Otherwise this replica would ignore the rest of the chain, while the others apply it.
@@ -203,7 +203,7 @@ impl StateMachine {
         // openraft's test suite applies arbitrary entries to a state machine without a store.
         let Some(last) = self.applied.last.filter(|_| self.neighbours.is_connected()) else { return Ok(()) };
         let next = log_id_from(&entry.log_id);
-        base::check_invariant!(next.index <= last.index + 1, "T6: {} applies {next} after {last}", self.range)
+        base::check_invariant!(next.index <= last.index + 1, "T6: {} applies {next} after {last}", self.group)
     }
 
     /// Adds the effects of an entry to the batch.
@@ -242,7 +242,7 @@ impl StateMachine {
         }
         descriptor.replicas = replicas;
         descriptor.generation += 1;
-        let key = keys::range_state_key(self.range, RangeState::Descriptor);
+        let key = keys::range_state_key(self.group, RangeState::Descriptor);
         batch.put(Space::Local, &key, &descriptor.encode());
         self.replicas_tx.send_replace(Some(descriptor.clone()));
     }
@@ -277,7 +277,7 @@ impl StateMachine {
                     self.split(split, batch)?;
                 }
                 if let Some(merge) = &command.merge {
-                    let key = keys::range_state_key(self.range, RangeState::Descriptor);
+                    let key = keys::range_state_key(self.group, RangeState::Descriptor);
                     batch.put(Space::Local, &key, &self.descriptor.insert(merge.merged()).encode());
                     self.merge = Some(merge.clone());
                 }
@@ -307,7 +307,7 @@ impl StateMachine {
         let Some(now) = &self.descriptor else {
             return Err(self.corrupt("a split of a range without a descriptor"));
         };
-        if !split.fits(self.range) {
+        if !split.fits(self.group) {
             return Err(self.corrupt("a split whose descriptors do not fit the range"));
         }
         // The log decides the replicas, not the descriptor at evaluation.
@@ -339,7 +339,7 @@ impl StateMachine {
     /// Writes the batch and the applied state. A committed entry must be applied: it may use the reserve of a full
     /// disk, and waits for free space if the reserve is used up too.
     async fn write(&self, batch: &mut WriteBatch) -> io::Result<()> {
-        let key = keys::range_state_key(self.range, RangeState::Applied);
+        let key = keys::range_state_key(self.group, RangeState::Applied);
         batch.put(Space::Local, &key, &self.applied.encode());
         let mut waiting = None;
         let mut written = self.try_to_write(batch).await;
@@ -446,7 +446,7 @@ impl RaftStateMachine<Types> for StateMachine {
                 continue;
             }
             if let Err(violation) = self.check_follows(&entry) {
-                self.neighbours.quarantine(self.range).await?;
+                self.neighbours.quarantine(self.group).await?;
                 return Err(io::Error::other(violation));
             }
             if pending && (self.begins_batch(&entry) || self.reads_intents(&entry)) {
@@ -457,7 +457,7 @@ impl RaftStateMachine<Types> for StateMachine {
             let verdicts = self.step(&entry, &mut batch);
             if verdicts.is_err() && !has_intents {
                 // This replica differs from its leader, and is rebuilt.
-                self.neighbours.quarantine(self.range).await?;
+                self.neighbours.quarantine(self.group).await?;
             }
             let verdicts = verdicts?;
             if self.load.is_some() {
@@ -508,7 +508,7 @@ impl RaftStateMachine<Types> for StateMachine {
             RangeSnapshot::Staged(staged) => staged,
             // Snapshots of other nodes arrive in pieces.
             #[cfg(test)]
-            RangeSnapshot::Here(contents) => snapshot::transfer(self.range, contents, self.data.clone()),
+            RangeSnapshot::Here(contents) => snapshot::transfer(self.group, contents, self.data.clone()),
             _ => return Err(self.corrupt("a snapshot without data")),
         };
         if staged.applied.last.map(log_id_to) != meta.last_log_id {
@@ -521,10 +521,10 @@ impl RaftStateMachine<Types> for StateMachine {
         }
         self.neighbours.expect_guests(&staged.descriptor);
         self.last_write.clear();
-        let (data, range, old) = (self.data.clone(), self.range, self.descriptor.take());
+        let (data, group, old) = (self.data.clone(), self.group, self.descriptor.take());
         let install = || {
             let (data, old, staged) = (data.clone(), old.clone(), staged.clone());
-            self.env.run_blocking(move || snapshot::install(&*data, range, old.as_ref(), &staged))
+            self.env.run_blocking(move || snapshot::install(&*data, group, old.as_ref(), &staged))
         };
         let mut waiting = None;
         let mut installed = install().await;

@@ -107,7 +107,7 @@ impl Replica {
                 let why = format!("has no quorum{}", self.unreachable());
                 Err(match is_read {
                     true => self.unavailable(&format!("it {why}")),
-                    false => KvError::Unknown(format!("range {} {why}", self.range.0)),
+                    false => KvError::Unknown(format!("range {} {why}", self.id.0)),
                 })
             }
         }

@@ -46,17 +46,17 @@ impl Replica {
         if !range::Proposer::renew_lease(&*incarnation.proposer, now).await {
             if self.shared.bugs.has(Bug::CloseWithoutLease) {
                 let applied = (*self.applied.borrow())?;
-                self.learn_closed(&Closed { range: self.range, ts, applied });
+                self.learn_closed(&Closed { range: self.id, ts, applied });
             }
             return None;
         }
         let closing = incarnation.evaluator.close_timestamp(ts);
         if let Err(error) = tokio::time::timeout(self.shared.config.beat, closing).await.ok()? {
-            tracing::debug!(range = %self.range, %error, "cannot close a timestamp");
+            tracing::debug!(range = %self.id, %error, "cannot close a timestamp");
             return None;
         }
         let applied = (*self.applied.borrow())?;
-        let closed = Closed { range: self.range, ts, applied };
+        let closed = Closed { range: self.id, ts, applied };
         // Without a quorum this replica can still serve reads up to there.
         self.learn_closed(&closed);
         let mut followers = self.group.members();
@@ -101,6 +101,6 @@ impl Replica {
         base::sometimes!("a closed timestamp was read");
         self.shared.metrics.closed_reads.inc();
         let data = self.shared.engines.data.clone();
-        self.shared.evaluators.read_closed(self.range, &*data, request).await
+        self.shared.evaluators.read_closed(self.id, &*data, request).await
     }
 }

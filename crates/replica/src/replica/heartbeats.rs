@@ -20,7 +20,7 @@ impl Replica {
             if self.is_quiescent() { applied_here } else { self.progress.next_round(applied_here) };
         for (node, acknowledged) in self.group.acknowledged(term) {
             let applied = announced.min(acknowledged.unwrap_or(0));
-            list(node, RangeHeartbeat { range: self.range, term, acknowledged, applied });
+            list(node, RangeHeartbeat { range: self.id, term, acknowledged, applied });
         }
         true
     }

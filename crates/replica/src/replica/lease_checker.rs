@@ -10,15 +10,15 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use range::Proposer;
 
 use super::{Incarnation, Replica};
 
 #[derive(Default)]
 struct Leases {
-    /// The replicas that have led each range.
-    leaders: BTreeMap<RangeId, BTreeMap<NodeId, Weak<Replica>>>,
+    /// The replicas that have led each Raft group.
+    leaders: BTreeMap<GroupId, BTreeMap<NodeId, Weak<Replica>>>,
     overlap: Option<String>,
 }
 
@@ -40,7 +40,7 @@ pub fn take_overlap() -> Option<String> {
 pub(super) fn begins(replica: &Arc<Replica>, new: &Incarnation) {
     LEASES.with_borrow_mut(|leases| {
         let Some(Leases { leaders, overlap }) = leases else { return };
-        let leaders = leaders.entry(replica.range).or_default();
+        let leaders = leaders.entry(replica.id).or_default();
         leaders.insert(replica.shared.node, Arc::downgrade(replica));
         for other in leaders.values().filter_map(Weak::upgrade) {
             compare(&other, replica, new, overlap);
@@ -52,7 +52,7 @@ pub(super) fn begins(replica: &Arc<Replica>, new: &Incarnation) {
 pub(super) fn renewed(replica: &Replica) {
     LEASES.with_borrow_mut(|leases| {
         let Some(Leases { leaders, overlap }) = leases else { return };
-        let Some(leaders) = leaders.get(&replica.range) else { return };
+        let Some(leaders) = leaders.get(&replica.id) else { return };
         for other in leaders.values().filter_map(Weak::upgrade) {
             if let Some(new) = other.incarnation() {
                 compare(replica, &other, &new, overlap);
@@ -69,7 +69,7 @@ fn compare(earlier: &Replica, later: &Replica, new: &Incarnation, overlap: &mut 
     if is_running && Proposer::lease_covers(&*old.proposer, new.low_water_mark.next()) {
         overlap.get_or_insert(format!(
             "{} leads {} and may write above {}, where {} may still serve reads under its lease (T7a)",
-            later.shared.node, later.range, new.low_water_mark, earlier.shared.node
+            later.shared.node, later.id, new.low_water_mark, earlier.shared.node
         ));
     }
 }

@@ -93,7 +93,7 @@ impl Replica {
     /// Whether `candidate` stands for election before this node.
     fn stands_earlier(&self, candidate: NodeId) -> bool {
         let voters = self.group.all_voters();
-        let delay = |node| self.election_timer.election_delay(self.range, node, &voters);
+        let delay = |node| self.election_timer.election_delay(self.id, node, &voters);
         delay(candidate) < delay(self.shared.node)
     }
 
@@ -124,7 +124,7 @@ impl Replica {
 
     fn ask_for_heartbeat(&self, leader: NodeId) {
         let Shared { transport, env, node, config, .. } = &*self.shared;
-        let asking = transport.call(leader, self.range, Message::here(*node), config.lease);
+        let asking = transport.call(leader, self.id, Message::here(*node), config.lease);
         // The answer is the heartbeat.
         env.spawn("ask-leader", async move { drop(asking.await) });
     }
@@ -203,7 +203,7 @@ impl Replica {
         let here = self.shared.node;
         let members = self.group.members().into_iter().filter(|node| *node != here);
         let telling = members.map(|node| {
-            self.shared.transport.call(node, self.range, Message::here(here), self.shared.config.lease)
+            self.shared.transport.call(node, self.id, Message::here(here), self.shared.config.lease)
         });
         // A leader that misses this message retries by itself later.
         drop(futures::future::join_all(telling).await);
@@ -239,7 +239,7 @@ impl Replica {
                 }
                 continue;
             }
-            let delay = self.election_timer.election_delay(self.range, self.shared.node, &voters);
+            let delay = self.election_timer.election_delay(self.id, self.shared.node, &voters);
             let mut pause = stretched(delay, self.group.voter_distance());
             while self.election_timer.silent_since(since) {
                 tokio::select! {
@@ -287,7 +287,7 @@ impl Replica {
     pub(super) async fn elect(&self) -> bool {
         let asked = self.group.elect().await;
         if let Err(error) = &asked {
-            tracing::debug!(range = %self.range, %error, "cannot stand for election");
+            tracing::debug!(range = %self.id, %error, "cannot stand for election");
         }
         asked.is_ok()
     }

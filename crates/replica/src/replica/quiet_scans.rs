@@ -37,7 +37,7 @@ impl Replica {
     /// Lists many other ranges as awake, until the next beat.
     #[cfg(test)]
     pub(crate) fn pretend_many_awake_ranges(&self) {
-        self.shared.active.lock().extend((1000..2000).map(base::RangeId));
+        self.shared.active.lock().extend((1000..2000).map(base::GroupId));
     }
 
     /// Gets a lease with one round of heartbeats, which say that the range stays quiescent. `false` without a quorum.

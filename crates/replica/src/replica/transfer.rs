@@ -91,7 +91,7 @@ impl Replica {
             if is_same_term()
                 && let Err(error) = self.group.transfer(target).await
             {
-                tracing::debug!(range = %self.range, to = %target, %error, "cannot transfer the leadership");
+                tracing::debug!(range = %self.id, to = %target, %error, "cannot transfer the leadership");
             }
             let within = self.shared.config.lease / 2 + self.group.voter_distance() * 2;
             if tokio::time::timeout(within, status.wait_for(led)).await.is_ok() {
@@ -100,7 +100,7 @@ impl Replica {
             }
         }
         // Without heartbeats the followers elect a leader. This replica cannot lead again in the term that it gave up.
-        tracing::info!(range = %self.range, to = %target, "the target of the leadership transfer has not taken over yet");
+        tracing::info!(range = %self.id, to = %target, "the target of the leadership transfer has not taken over yet");
         if is_same_term() {
             self.group.allow_heartbeats(false);
         }
@@ -111,7 +111,7 @@ impl Replica {
             // No follower stands. For example, one that takes the range for quiescent waits for minutes.
             base::sometimes!("a leader stepped down after a failed transfer");
             if let Err(error) = self.group.step_down(term, target).await {
-                tracing::debug!(range = %self.range, %error, "cannot step down");
+                tracing::debug!(range = %self.id, %error, "cannot step down");
             }
         }
         drop(status.wait_for(led).await);

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use proto::KvError;
 
 use super::Store;
@@ -20,16 +20,16 @@ const MARKER_WITHIN: Duration = Duration::from_secs(5);
 
 impl Store {
     /// The ids of the ranges that this node leads. Reads no engine.
-    pub fn led_ids(&self) -> Vec<RangeId> {
-        self.0.all_that(Replica::is_leading).iter().map(|replica| replica.range()).collect()
+    pub fn led_ids(&self) -> Vec<GroupId> {
+        self.0.all_that(Replica::is_leading).iter().map(|replica| replica.id()).collect()
     }
 
     /// Begins a check of a range that is led here.
     ///
     /// # Errors
     /// If this node does not lead the range, or has no quorum.
-    pub async fn begin_check(&self, range: RangeId, id: CheckId) -> Result<CheckMarker, KvError> {
-        let replica = self.0.get(range).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
+    pub async fn begin_check(&self, group: GroupId, id: CheckId) -> Result<CheckMarker, KvError> {
+        let replica = self.0.get(group).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         replica.begin_check(id).await
     }
 
@@ -59,8 +59,8 @@ impl Store {
     ///
     /// # Errors
     /// If the replica is the only voter, or the quarantine cannot be stored.
-    pub async fn quarantine_differing(&self, range: RangeId, successor: NodeId) -> Result<(), String> {
-        let Some(replica) = self.0.get(range) else { return Ok(()) };
+    pub async fn quarantine_differing(&self, group: GroupId, successor: NodeId) -> Result<(), String> {
+        let Some(replica) = self.0.get(group) else { return Ok(()) };
         if replica.is_sole_voter() {
             return Err("it is the only voter".to_owned());
         }
@@ -70,7 +70,7 @@ impl Store {
             // A transfer is faster than an election.
             let transferring = replica.transfer_leadership(successor);
             let _timeout = tokio::time::timeout(store.0.shared.config.lease * 3, transferring).await;
-            let quarantined = store.quarantine(range).await;
+            let quarantined = store.quarantine(group).await;
             store.tell_leaders();
             quarantined.map_err(|error| error.to_string())
         });

@@ -16,7 +16,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use base::{NodeId, RangeId, Span};
+use base::{GroupId, NodeId, Span};
 use proto::{RangeDescriptor, SpanSet};
 use storage::Space;
 use storage::keys::{self, RaftState};
@@ -30,25 +30,25 @@ use crate::replica::Replica;
 struct ForgottenVote;
 
 impl Store {
-    /// Handles a message of another node's replica of `range`. `None` if there is no replica here, or it is closed.
-    pub async fn receive(&self, range: RangeId, mut message: Message) -> Option<Reply> {
-        if let Some(answer) = self.answer_in_quarantine(range, &message) {
+    /// Handles a message of another node's replica of `group`. `None` if there is no replica here, or it is closed.
+    pub async fn receive(&self, group: GroupId, mut message: Message) -> Option<Reply> {
+        if let Some(answer) = self.answer_in_quarantine(group, &message) {
             return answer;
         }
-        if self.saves_reserve(range, &message) {
+        if self.saves_reserve(group, &message) {
             return None;
         }
-        let replica = match self.0.get(range) {
+        let replica = match self.0.get(group) {
             Some(replica) => replica,
             None => match message.from_leader() {
                 Some((leader, _)) => {
-                    let remote = self.ask_for_keys(range, leader).await?;
+                    let remote = self.ask_for_keys(group, leader).await?;
                     match self.create_if_missing(&remote).await {
                         Ok(replica) => replica?,
                         Err(ForgottenVote) => return Some(Reply::log_lost()),
                     }
                 }
-                None => self.create_voter(range, message.pre_vote_for()?).await?,
+                None => self.create_voter(group, message.pre_vote_for()?).await?,
             },
         };
         if let Some(found) = message.snapshot_of() {
@@ -73,43 +73,43 @@ impl Store {
 
     /// Asks `leader` for the descriptor of a range that this node should have: it is new here, or was lost to a split that
     /// was never applied. `None` if no keys are missing: then this node will still apply the split.
-    async fn ask_for_keys(&self, range: RangeId, leader: NodeId) -> Option<RangeDescriptor> {
+    async fn ask_for_keys(&self, group: GroupId, leader: NodeId) -> Option<RangeDescriptor> {
         let pending_splits = &self.0.shared.pending_splits;
-        let lost = pending_splits.missing().filter(|_| !pending_splits.awaits(range))?;
+        let lost = pending_splits.missing().filter(|_| !pending_splits.awaits(group))?;
         // A replica that moves here needs no list of all ranges.
         let mut remote = None;
         if missing_spans::are_all_marked(&*self.0.shared.engines.data) {
-            remote = self.descriptor_at(leader, range).await;
+            remote = self.descriptor_at(leader, group).await;
             if remote.as_ref().is_some_and(|remote| self.is_missing(remote)) {
                 return remote;
             }
         }
-        if self.missing(range)?.is_empty() {
+        if self.missing(group)?.is_empty() {
             if self.has_all_keys(|_| true) {
                 pending_splits.found(lost);
             }
             return None;
         }
-        if remote.is_some() { remote } else { self.descriptor_at(leader, range).await }
+        if remote.is_some() { remote } else { self.descriptor_at(leader, group).await }
     }
 
     /// Creates an empty replica for a range whose split this node has missed, so that it can vote.
-    async fn create_voter(&self, range: RangeId, candidate: NodeId) -> Option<Arc<Replica>> {
+    async fn create_voter(&self, group: GroupId, candidate: NodeId) -> Option<Arc<Replica>> {
         let Shared { engines, node, pending_splits, .. } = &*self.0.shared;
         // A deleted replica leaves its vote behind. The next one would decline.
-        if engines.log.get(Space::Log, &keys::raft_state_key(range, RaftState::Vote)).ok()?.is_some() {
+        if engines.log.get(Space::Log, &keys::raft_state_key(group, RaftState::Vote)).ok()?.is_some() {
             return None;
         }
         if let Some(lost) = pending_splits.skipped()
-            && self.has_all_keys(|parent| parent != RangeId(0))
+            && self.has_all_keys(|parent| parent != GroupId(0))
         {
             pending_splits.found_skipped(lost);
         }
         let has_skipped_any = pending_splits.skipped().is_some();
-        if pending_splits.awaits(range) || (!has_skipped_any && self.0.deleted.lock().is_empty()) {
+        if pending_splits.awaits(group) || (!has_skipped_any && self.0.deleted.lock().is_empty()) {
             return None;
         }
-        let remote = self.descriptor_at(candidate, range).await?;
+        let remote = self.descriptor_at(candidate, group).await?;
         let has_missed =
             if has_skipped_any { self.has_missed_split(&remote) } else { self.has_deleted_parent(&remote) };
         if !has_missed || !remote.has_voter(*node) {
@@ -121,10 +121,10 @@ impl Store {
     }
 
     /// Asks another node for its descriptor of a range.
-    async fn descriptor_at(&self, other: NodeId, range: RangeId) -> Option<RangeDescriptor> {
+    async fn descriptor_at(&self, other: NodeId, group: GroupId) -> Option<RangeDescriptor> {
         let Shared { transport, config, node, .. } = &*self.0.shared;
-        let reply = transport.call(other, range, Message::which(*node), config.lease).await;
-        reply.ok().and_then(Reply::into_range).filter(|remote| remote.id == range)
+        let reply = transport.call(other, group, Message::which(*node), config.lease).await;
+        reply.ok().and_then(Reply::into_range).filter(|remote| remote.id == group)
     }
 
     /// `Ok(None)` if the replica cannot be created now, for example because another one has its keys.
@@ -132,12 +132,12 @@ impl Store {
         &self,
         remote: &RangeDescriptor,
     ) -> Result<Option<Arc<Replica>>, ForgottenVote> {
-        let range = remote.id;
-        let _lock = self.0.locks.lock(range).await;
-        if let Some(replica) = self.0.get(range) {
+        let group = remote.id;
+        let _lock = self.0.locks.lock(group).await;
+        if let Some(replica) = self.0.get(group) {
             return Ok(Some(replica));
         }
-        if self.0.quarantined.read().contains_key(&range) {
+        if self.0.quarantined.read().contains_key(&group) {
             return Ok(None);
         }
         if !self.is_missing(remote) {
@@ -151,24 +151,24 @@ impl Store {
             base::sometimes!("a node that had lost log refused a range that listed it as a voter");
             return Err(ForgottenVote);
         }
-        if let Err(error) = self.create_empty(range).await {
-            tracing::warn!(%range, %error, "cannot create a missing replica");
+        if let Err(error) = self.create_empty(group).await {
+            tracing::warn!(range = %group, %error, "cannot create a missing replica");
         }
-        let created = self.0.get(range);
+        let created = self.0.get(group);
         // Only now: a quarantine that has begun meanwhile may have missed this replica.
         let has_missed_split = is_voter && self.has_missed_split(remote);
         Ok(created.inspect(|replica| replica.has_missed_split.store(has_missed_split, Ordering::Release)))
     }
 
-    async fn create_empty(&self, range: RangeId) -> Result<(), super::OpenError> {
+    async fn create_empty(&self, group: GroupId) -> Result<(), super::OpenError> {
         // If there is a log, a crash has lost the range. This node will not apply the split again that made the range.
-        self.forget_log(range).await?;
-        self.add(removal::empty_descriptor(range)).await
+        self.forget_log(group).await?;
+        self.add(removal::empty_descriptor(group)).await
     }
 
-    /// Keys that are missing here and that `range` may have. `None` if the engine cannot be read.
-    fn missing(&self, range: RangeId) -> Option<Vec<Span>> {
-        self.missing_of(range, |_| true)
+    /// Keys that are missing here and that `group` may have. `None` if the engine cannot be read.
+    fn missing(&self, group: GroupId) -> Option<Vec<Span>> {
+        self.missing_of(group, |_| true)
     }
 
     /// Whether a replica here had the keys of a missing range, and has lost them without applying a split.
@@ -199,18 +199,18 @@ impl Store {
 
     /// Whether replicas here have all keys that were lost by the ranges which `counts` accepts. The claim of a snapshot is
     /// not enough: it may fail.
-    fn has_all_keys(&self, counts: impl Fn(RangeId) -> bool) -> bool {
+    fn has_all_keys(&self, counts: impl Fn(GroupId) -> bool) -> bool {
         let Ok(here) = self.descriptors() else { return false };
         missing_spans::missing(&*self.0.shared.engines.data, &here, counts)
             .is_ok_and(|missing| missing.is_empty())
     }
 
     /// [`Store::missing`], but only keys that were lost by the ranges which `counts` accepts.
-    fn missing_of(&self, range: RangeId, counts: impl Fn(RangeId) -> bool) -> Option<Vec<Span>> {
+    fn missing_of(&self, group: GroupId, counts: impl Fn(GroupId) -> bool) -> Option<Vec<Span>> {
         let found = self.descriptors().and_then(|mut ranges| {
-            ranges.extend(self.0.incoming_snapshots.others(range));
+            ranges.extend(self.0.incoming_snapshots.others(group));
             missing_spans::missing(&*self.0.shared.engines.data, &ranges, counts)
-                .map_err(|e| e.into_kv(RangeId(0)))
+                .map_err(|e| e.into_kv(GroupId(0)))
         });
         found.inspect_err(|error| tracing::warn!(%error, "cannot read which keys are missing")).ok()
     }
@@ -247,9 +247,9 @@ fn lies_within(range: &RangeDescriptor, spans: &[Span]) -> bool {
 
 #[cfg(test)]
 impl Store {
-    /// Until the result is dropped, the keys of `other` are not missing, and the creation of `range` waits.
-    pub(crate) async fn delay_creation(&self, range: RangeId, other: &RangeDescriptor) -> impl Sized {
-        (self.0.incoming_snapshots.claim(other).unwrap(), self.0.locks.lock(range).await)
+    /// Until the result is dropped, the keys of `other` are not missing, and the creation of `group` waits.
+    pub(crate) async fn delay_creation(&self, group: GroupId, other: &RangeDescriptor) -> impl Sized {
+        (self.0.incoming_snapshots.claim(other).unwrap(), self.0.locks.lock(group).await)
     }
 }
 
@@ -262,7 +262,7 @@ mod tests {
 
     fn range(id: u64, start: &'static str, end: &'static str) -> RangeDescriptor {
         let span = Span::new(Key::from(start.as_bytes()), Key::from(end.as_bytes()));
-        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1, raft_group: None }
+        RangeDescriptor { id: GroupId(id), span, replicas: Vec::new(), generation: 1, raft_group: None }
     }
 
     #[tokio::test(start_paused = true)]
@@ -270,7 +270,7 @@ mod tests {
         let store = Setup { voters: vec![], ..Setup::default() }.open(&Disks::default()).await;
         let all = RangeDescriptor { span: Span::all(), ..range(2, "a", "z") };
         let claim = store.0.incoming_snapshots.claim(&all).unwrap();
-        assert_eq!(store.ask_for_keys(RangeId(3), NodeId(2)).await, None);
+        assert_eq!(store.ask_for_keys(GroupId(3), NodeId(2)).await, None);
         drop(claim);
         assert!(store.0.shared.pending_splits.missing().is_some());
         store.shutdown().await;

@@ -4,7 +4,7 @@
 //! The log engine stays, with the votes. In the new data engine, each range with a log is in
 //! [quarantine](super::quarantine).
 
-use base::RangeId;
+use base::GroupId;
 use futures::StreamExt as _;
 use storage::keys::{self, RaftState, RangeState};
 use storage::{CursorOptions, Engine, Error, Space, WriteBatch};
@@ -19,7 +19,7 @@ const ASKING_MAX: usize = 64;
 ///
 /// # Errors
 /// If the log engine cannot be read.
-pub fn ranges_with_log(log: &dyn Engine) -> Result<Vec<RangeId>, Error> {
+pub fn ranges_with_log(log: &dyn Engine) -> Result<Vec<GroupId>, Error> {
     let options = CursorOptions { lower: keys::node_states_end(), ..CursorOptions::default() };
     let mut cursor = log.snapshot()?.cursor(Space::Log, options)?;
     let mut ranges = Vec::new();
@@ -46,7 +46,7 @@ pub fn ranges_with_log(log: &dyn Engine) -> Result<Vec<RangeId>, Error> {
 ///
 /// # Errors
 /// If the engine cannot be written.
-pub fn prepare_replacement(data: &dyn Engine, ranges: &[RangeId]) -> Result<(), Error> {
+pub fn prepare_replacement(data: &dyn Engine, ranges: &[GroupId]) -> Result<(), Error> {
     let mut batch = WriteBatch::new();
     missing_spans::mark_all_missing(&mut batch);
     for range in ranges {
@@ -57,11 +57,11 @@ pub fn prepare_replacement(data: &dyn Engine, ranges: &[RangeId]) -> Result<(), 
 
 impl Store {
     /// Those of `ranges` that are led here, and whose quorum has answered within the length of a lease.
-    pub async fn with_quorum(&self, ranges: Vec<RangeId>) -> Vec<RangeId> {
+    pub async fn with_quorum(&self, ranges: Vec<GroupId>) -> Vec<GroupId> {
         let replicas: Vec<_> = ranges.into_iter().filter_map(|range| self.0.get(range)).collect();
         let asking: Vec<_> = replicas
             .into_iter()
-            .map(|replica| async move { replica.has_quorum().await.then(|| replica.range()) })
+            .map(|replica| async move { replica.has_quorum().await.then(|| replica.id()) })
             .collect();
         let answers: Vec<_> = futures::stream::iter(asking).buffered(ASKING_MAX).collect().await;
         answers.into_iter().flatten().collect()
@@ -79,12 +79,12 @@ mod tests {
     fn a_vote_alone_is_no_log() {
         let log = MemEngine::new();
         let mut batch = WriteBatch::new();
-        let state = |range, state| keys::raft_state_key(RangeId(range), state);
+        let state = |range, state| keys::raft_state_key(GroupId(range), state);
         for key in [
             keys::node_state_key(NodeState::Identity),
             state(1, RaftState::Vote),
-            keys::entry_key(RangeId(1), 4),
-            keys::entry_key(RangeId(1), 5),
+            keys::entry_key(GroupId(1), 4),
+            keys::entry_key(GroupId(1), 5),
             state(2, RaftState::Vote),
             state(3, RaftState::Purged),
             state(4, RaftState::Vote),
@@ -92,6 +92,6 @@ mod tests {
             batch.put(Space::Log, &key, b"x");
         }
         log.write(&batch).unwrap();
-        assert_eq!(ranges_with_log(&log), Ok(vec![RangeId(1), RangeId(3)]));
+        assert_eq!(ranges_with_log(&log), Ok(vec![GroupId(1), GroupId(3)]));
     }
 }

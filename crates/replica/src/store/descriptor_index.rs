@@ -8,7 +8,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{Key, RangeId, Span};
+use base::{GroupId, Key, Span};
 use proto::wire::Durable;
 use proto::{KvError, RangeDescriptor};
 use storage::Space;
@@ -18,39 +18,39 @@ use super::Store;
 
 type Descriptors = Result<Vec<RangeDescriptor>, KvError>;
 /// Reads the descriptor of a range. One that was merged away, or waits for its first snapshot, has none.
-type ReadDescriptor<'a> = &'a dyn Fn(RangeId) -> Option<Result<RangeDescriptor, KvError>>;
+type ReadDescriptor<'a> = &'a dyn Fn(GroupId) -> Option<Result<RangeDescriptor, KvError>>;
 
 /// The open replicas, in the order of their first keys.
 #[derive(Default)]
 pub(super) struct DescriptorIndex {
-    by_start: BTreeSet<(Key, RangeId)>,
-    starts: BTreeMap<RangeId, Key>,
+    by_start: BTreeSet<(Key, GroupId)>,
+    starts: BTreeMap<GroupId, Key>,
     /// The first keys that a Raft group has in `by_start` for its guests.
-    guests: BTreeMap<RangeId, Vec<Key>>,
+    guests: BTreeMap<GroupId, Vec<Key>>,
     /// Replicas that had no keys when they were last looked at.
-    empty: BTreeSet<RangeId>,
+    empty: BTreeSet<GroupId>,
 }
 
 impl DescriptorIndex {
-    pub(super) fn insert(&mut self, range: RangeId, span: &Span) {
-        self.remove_home(range);
+    pub(super) fn insert(&mut self, group: GroupId, span: &Span) {
+        self.remove_home(group);
         if span.is_empty() {
-            self.empty.insert(range);
+            self.empty.insert(group);
         } else {
-            self.by_start.insert((span.start.clone(), range));
-            self.starts.insert(range, span.start.clone());
+            self.by_start.insert((span.start.clone(), group));
+            self.starts.insert(group, span.start.clone());
         }
     }
 
-    pub(super) fn remove(&mut self, range: RangeId) {
-        self.set_guests(range, []);
-        self.remove_home(range);
+    pub(super) fn remove(&mut self, group: GroupId) {
+        self.set_guests(group, []);
+        self.remove_home(group);
     }
 
     /// Lists the guests that a Raft group has in any of these descriptors, and no others.
     pub(super) fn set_guests<'a>(
         &mut self,
-        group: RangeId,
+        group: GroupId,
         of: impl IntoIterator<Item = &'a RangeDescriptor>,
     ) {
         for start in self.guests.remove(&group).unwrap_or_default() {
@@ -62,17 +62,17 @@ impl DescriptorIndex {
         }
     }
 
-    fn remove_home(&mut self, range: RangeId) {
-        self.empty.remove(&range);
-        if let Some(start) = self.starts.remove(&range) {
-            self.by_start.remove(&(start, range));
+    fn remove_home(&mut self, group: GroupId) {
+        self.empty.remove(&group);
+        if let Some(start) = self.starts.remove(&group) {
+            self.by_start.remove(&(start, group));
         }
     }
 
     /// The range that an entry stands for, if it still exists.
     fn read(
         &self,
-        (start, group): &(Key, RangeId),
+        (start, group): &(Key, GroupId),
         read: ReadDescriptor<'_>,
     ) -> Option<Result<RangeDescriptor, KvError>> {
         self.starts.get(group)?;
@@ -81,13 +81,13 @@ impl DescriptorIndex {
 
     /// The last `count` ranges that begin at or below a key.
     fn up_to(&self, key: &Key, count: usize, read: ReadDescriptor<'_>) -> Descriptors {
-        let below = self.by_start.range(..=(key.clone(), RangeId(u64::MAX))).rev();
+        let below = self.by_start.range(..=(key.clone(), GroupId(u64::MAX))).rev();
         below.filter_map(|entry| self.read(entry, read)).take(count).collect()
     }
 
     /// The first `count` ranges that begin above a key and below `end`.
     fn above(&self, key: &Key, end: &Key, count: usize, read: ReadDescriptor<'_>) -> Descriptors {
-        let above = self.by_start.range((key.clone(), RangeId(u64::MAX))..);
+        let above = self.by_start.range((key.clone(), GroupId(u64::MAX))..);
         above
             .take_while(|(start, _)| start < end)
             .filter_map(|entry| self.read(entry, read))
@@ -127,16 +127,16 @@ impl Store {
     }
 
     /// For each key, the open replica that has it. Each descriptor is read only once.
-    pub fn ranges_of_keys(&self, keys: &[Key]) -> Vec<Option<RangeId>> {
+    pub fn ranges_of_keys(&self, keys: &[Key]) -> Vec<Option<GroupId>> {
         let has_empty = !self.0.index.read().empty.is_empty();
         if has_empty {
             // Any search enters the replicas that have got their keys.
             drop(self.descriptors_of(&BTreeSet::new()));
         }
-        let mut known: BTreeMap<RangeId, Option<RangeDescriptor>> = BTreeMap::new();
+        let mut known: BTreeMap<GroupId, Option<RangeDescriptor>> = BTreeMap::new();
         let find = |key: &Key| {
             let index = self.0.index.read();
-            for (start, id) in index.by_start.range(..=(key.clone(), RangeId(u64::MAX))).rev() {
+            for (start, id) in index.by_start.range(..=(key.clone(), GroupId(u64::MAX))).rev() {
                 let group = known.entry(*id).or_insert_with(|| self.descriptor(*id)).as_ref()?;
                 // Otherwise it was a guest.
                 if group.has_key(start) {
@@ -169,7 +169,7 @@ impl Store {
     ///
     /// # Errors
     /// If an engine cannot be read.
-    pub fn descriptors_of(&self, ranges: &BTreeSet<RangeId>) -> Descriptors {
+    pub fn descriptors_of(&self, ranges: &BTreeSet<GroupId>) -> Descriptors {
         self.select(
             |range| ranges.contains(&range.id) && range.is_home(),
             |index, read| {
@@ -190,9 +190,9 @@ impl Store {
         loop {
             let index = self.0.index.read();
             // One snapshot for all: a merge changes two descriptors at once.
-            let data = self.0.shared.engines.data.snapshot().map_err(|e| e.into_kv(RangeId(0)))?;
-            let groups: RefCell<BTreeMap<RangeId, RangeDescriptor>> = RefCell::default();
-            let read = |range: RangeId| {
+            let data = self.0.shared.engines.data.snapshot().map_err(|e| e.into_kv(GroupId(0)))?;
+            let groups: RefCell<BTreeMap<GroupId, RangeDescriptor>> = RefCell::default();
+            let read = |range: GroupId| {
                 let known = groups.borrow().get(&range).cloned();
                 let found = known.map(Ok).or_else(|| read_descriptor(&*data, range).transpose())?;
                 let group = found.as_ref().ok().filter(|found| found.is_grouped());
@@ -222,9 +222,9 @@ impl Store {
     }
 }
 
-fn read_descriptor(data: &dyn storage::Snapshot, range: RangeId) -> Result<Option<RangeDescriptor>, KvError> {
-    let stored = data.get(Space::Local, &keys::range_state_key(range, RangeState::Descriptor));
-    let decoded = stored.map_err(|e| e.into_kv(range))?.map(|bytes| RangeDescriptor::decode(&bytes));
+fn read_descriptor(data: &dyn storage::Snapshot, group: GroupId) -> Result<Option<RangeDescriptor>, KvError> {
+    let stored = data.get(Space::Local, &keys::range_state_key(group, RangeState::Descriptor));
+    let decoded = stored.map_err(|e| e.into_kv(group))?.map(|bytes| RangeDescriptor::decode(&bytes));
     decoded.transpose().map_err(|e| KvError::Corrupt(e.to_string()))
 }
 
@@ -247,12 +247,12 @@ mod tests {
 
     #[test]
     fn a_search_reads_only_what_it_returns_and_what_was_merged_away() {
-        let span = |id: RangeId| Span::new(key(id.0 * 10), key(id.0 * 10 + 10));
+        let span = |id: GroupId| Span::new(key(id.0 * 10), key(id.0 * 10 + 10));
         let mut index = DescriptorIndex::default();
-        (0..10_000).map(RangeId).for_each(|id| index.insert(id, &span(id)));
-        index.remove(RangeId(502));
+        (0..10_000).map(GroupId).for_each(|id| index.insert(id, &span(id)));
+        index.remove(GroupId(502));
         let reads = Cell::new(0);
-        let read = |id: RangeId| -> Option<Result<RangeDescriptor, KvError>> {
+        let read = |id: GroupId| -> Option<Result<RangeDescriptor, KvError>> {
             reads.set(reads.get() + 1);
             (id.0 != 500).then(|| {
                 Ok(RangeDescriptor {
@@ -273,15 +273,15 @@ mod tests {
     async fn new_ranges_are_found_by_key_at_once() {
         let store = Setup { real: true, ..Setup::default() }.open(&Disks::default()).await;
         for id in (2..9).rev() {
-            let split = SplitRequest { at: key(id * 10), child: RangeId(id) };
+            let split = SplitRequest { at: key(id * 10), child: GroupId(id) };
             store.send(R1, Request::Split(split)).await.unwrap();
-            assert_eq!(store.descriptor_of_key(&key(id * 10)).map(|range| range.id), Some(RangeId(id)));
+            assert_eq!(store.descriptor_of_key(&key(id * 10)).map(|range| range.id), Some(GroupId(id)));
         }
         assert_eq!(ids(store.descriptors_around(&key(50), 1)), [4, 5, 6]);
         assert_eq!(ids(store.descriptors_around(&Key::MAX, 1)), [7, 8]);
         assert_eq!(ids(store.descriptors_in(&Span::new(key(35), key(50)))), [3, 4]);
-        assert_eq!(ids(store.descriptors_of(&BTreeSet::from([RangeId(6), RangeId(99)]))), [6]);
-        assert_eq!(store.ranges_of_keys(&[key(79), key(1)]), [Some(RangeId(7)), Some(R1)]);
+        assert_eq!(ids(store.descriptors_of(&BTreeSet::from([GroupId(6), GroupId(99)]))), [6]);
+        assert_eq!(store.ranges_of_keys(&[key(79), key(1)]), [Some(GroupId(7)), Some(R1)]);
         store.shutdown().await;
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{RangeId, Timestamp};
+use base::{GroupId, Timestamp};
 use tokio::time::Instant;
 
 use super::Store;
@@ -28,7 +28,7 @@ impl Drop for ClosedGates {
 impl Store {
     /// Waits until `right` has no row locks; `None` if they do not end soon. New transactions wait at `left` too: they
     /// would take locks there that the older ones need.
-    pub async fn drain_locks(&self, left: RangeId, right: RangeId) -> Option<ClosedGates> {
+    pub async fn drain_locks(&self, left: GroupId, right: GroupId) -> Option<ClosedGates> {
         let (left, right) = (self.0.get(left)?, self.0.get(right)?);
         let now_ts = self.await_short_transactions(&right).await?;
         let until = Instant::now() + CLOSED_MAX;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use base::RangeId;
+use base::GroupId;
 use base::map::HashMap;
 use tokio::time::Instant;
 
@@ -20,9 +20,9 @@ const PAUSE: Duration = Duration::from_secs(60);
 #[derive(Default)]
 pub struct LogSizes {
     /// The long logs at the last call.
-    long: HashMap<RangeId, u64>,
+    long: HashMap<GroupId, u64>,
     /// What a truncation has left of these: a leader keeps its last entry, which may be large.
-    left: HashMap<RangeId, u64>,
+    left: HashMap<GroupId, u64>,
     truncated: Option<Instant>,
 }
 
@@ -35,13 +35,13 @@ impl Store {
         let shared = &self.0.shared;
         let bytes_max = shared.config.log_bytes_max;
         let mut idle = self.0.all_that(|replica| replica.log_bytes() > bytes_max / KEPT_ONE_OF);
-        let long = idle.iter().map(|replica| (replica.range(), replica.log_bytes())).collect();
+        let long = idle.iter().map(|replica| (replica.id(), replica.log_bytes())).collect();
         let before = std::mem::replace(&mut sizes.long, long);
         sizes.left.retain(|range, bytes| sizes.long.get(range) == Some(&*bytes));
         idle.retain(|replica| {
-            let growth = before.get(&replica.range()).map(|bytes| replica.log_bytes().abs_diff(*bytes));
+            let growth = before.get(&replica.id()).map(|bytes| replica.log_bytes().abs_diff(*bytes));
             growth.is_some_and(|growth| growth < bytes_max / GROWTH_ONE_OF)
-                && !sizes.left.contains_key(&replica.range())
+                && !sizes.left.contains_key(&replica.id())
                 && !self.is_log_kept(replica)
         });
         if idle.is_empty() || sizes.truncated.is_some_and(|at| at.elapsed() < PAUSE) {
@@ -53,7 +53,7 @@ impl Store {
         shared.env.run_blocking(move || data.sync()).await?;
         for replica in idle {
             replica.truncate(false).await;
-            sizes.left.insert(replica.range(), replica.log_bytes());
+            sizes.left.insert(replica.id(), replica.log_bytes());
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! The size and the load of the ranges that this node leads, and where they can be split.
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use proto::{KvError, RangeDescriptor, RangeLoad};
 use storage::{Space, keys, split_key};
 
@@ -10,15 +10,15 @@ use crate::replica::{Replica, Size};
 
 impl Store {
     /// The load of the ranges that this node leads, in the order of their ids.
-    pub fn loads(&self) -> Vec<(RangeId, RangeLoad)> {
+    pub fn loads(&self) -> Vec<(GroupId, RangeLoad)> {
         let led = self.0.all_that(Replica::is_leading);
-        led.into_iter().map(|replica| (replica.range(), replica.load.load())).collect()
+        led.into_iter().map(|replica| (replica.id(), replica.load.load())).collect()
     }
 
     /// The same for those ranges that have had requests in the last seconds.
-    pub fn active_loads(&self) -> Vec<(RangeId, RangeLoad)> {
+    pub fn active_loads(&self) -> Vec<(GroupId, RangeLoad)> {
         let led = self.0.among(RangeSelection::Active, Replica::is_leading);
-        led.into_iter().map(|replica| (replica.range(), replica.load.load())).collect()
+        led.into_iter().map(|replica| (replica.id(), replica.load.load())).collect()
     }
 
     /// The requests and the CPU time of some of the ranges that this node leads.
@@ -26,12 +26,7 @@ impl Store {
         let led = self.0.among(among, Replica::is_leading).into_iter();
         led.map(|replica| {
             let load = replica.load.load();
-            Activity {
-                range: replica.range(),
-                applied: replica.applied_index(),
-                load,
-                cpu: replica.load.cpu(),
-            }
+            Activity { group: replica.id(), applied: replica.applied_index(), load, cpu: replica.load.cpu() }
         })
         .collect()
     }
@@ -49,8 +44,8 @@ impl Store {
     }
 
     /// Recent requests to a span of a range that is led here, the oldest first.
-    pub fn key_samples(&self, range: RangeId, span: &Span) -> Vec<KeySample> {
-        self.0.get(range).map(|replica| replica.load.samples(span)).unwrap_or_default()
+    pub fn key_samples(&self, group: GroupId, span: &Span) -> Vec<KeySample> {
+        self.0.get(group).map(|replica| replica.load.samples(span)).unwrap_or_default()
     }
 
     /// The snapshots that this node is sending.
@@ -59,18 +54,18 @@ impl Store {
     }
 
     /// Whether this node leads the range.
-    pub fn is_leading(&self, range: RangeId) -> bool {
-        self.0.get(range).is_some_and(|replica| replica.is_leading())
+    pub fn is_leading(&self, group: GroupId) -> bool {
+        self.0.get(group).is_some_and(|replica| replica.is_leading())
     }
 
     /// The leaseholder of a range, as far as its replica here knows.
-    pub fn leaseholder(&self, range: RangeId) -> Option<NodeId> {
-        self.0.get(range)?.leaseholder()
+    pub fn leaseholder(&self, group: GroupId) -> Option<NodeId> {
+        self.0.get(group)?.leaseholder()
     }
 
     /// Waits until the replica of a range here leads, or knows another leader.
-    pub async fn wait_until_led(&self, range: RangeId) {
-        if let Some(replica) = self.0.get(range) {
+    pub async fn wait_until_led(&self, group: GroupId) {
+        if let Some(replica) = self.0.get(group) {
             drop(replica.wait_until_leading(true).await);
         }
     }
@@ -79,8 +74,8 @@ impl Store {
     ///
     /// # Errors
     /// If the engine cannot be read.
-    pub fn led_range(&self, range: RangeId) -> Result<Option<RangeDescriptor>, KvError> {
-        let replica = self.0.get(range).filter(|replica| replica.is_leading());
+    pub fn led_range(&self, group: GroupId) -> Result<Option<RangeDescriptor>, KvError> {
+        let replica = self.0.get(group).filter(|replica| replica.is_leading());
         replica.map(|replica| replica.descriptor()).transpose()
     }
 
@@ -88,8 +83,8 @@ impl Store {
     ///
     /// # Errors
     /// If the engine cannot be read, or this node has no replica of the range.
-    pub fn size(&self, range: RangeId) -> Result<u64, KvError> {
-        let replica = self.0.get(range).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
+    pub fn size(&self, group: GroupId) -> Result<u64, KvError> {
+        let replica = self.0.get(group).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         let applied = replica.applied_index();
         let known = *replica.size.lock();
         if let Some(known) = known
@@ -99,7 +94,7 @@ impl Store {
         {
             return Ok(known.bytes);
         }
-        let bytes = self.size_of(range, replica.descriptor()?.spans())?;
+        let bytes = self.size_of(group, replica.descriptor()?.spans())?;
         *replica.size.lock() = Some(Size { bytes, applied, at: tokio::time::Instant::now() });
         Ok(bytes)
     }
@@ -108,61 +103,61 @@ impl Store {
     ///
     /// # Errors
     /// If the engine cannot be read.
-    pub fn size_of(&self, range: RangeId, spans: &[Span]) -> Result<u64, KvError> {
+    pub fn size_of(&self, group: GroupId, spans: &[Span]) -> Result<u64, KvError> {
         let data = &self.0.shared.engines.data;
         let sizes = spans
             .iter()
             .map(keys::mvcc_span)
             .map(|(start, end)| data.approximate_size(Space::Mvcc, &start, &end));
-        sizes.sum::<Result<u64, _>>().map_err(|e| e.into_kv(range))
+        sizes.sum::<Result<u64, _>>().map_err(|e| e.into_kv(group))
     }
 
     /// A key that divides the data of a span into two similar parts, if there is one.
     ///
     /// # Errors
     /// If the engine cannot be read.
-    pub async fn split_key_by_size(&self, range: RangeId, span: Span) -> Result<Option<Key>, KvError> {
+    pub async fn split_key_by_size(&self, group: GroupId, span: Span) -> Result<Option<Key>, KvError> {
         let data = self.0.shared.engines.data.clone();
         let found = self.0.shared.env.run_blocking(move || split_key::middle_key(&*data, &span)).await;
-        found.map_err(|e| e.into_kv(range))
+        found.map_err(|e| e.into_kv(group))
     }
 
     /// A key that divides the requests to a span of a range that is led here.
     ///
     /// # Errors
     /// If there is none.
-    pub fn split_key_by_load(&self, range: RangeId, span: &Span) -> Result<Key, Indivisible> {
-        self.0.get(range).map_or(Err(Indivisible::Idle), |replica| replica.load.split_key(span))
+    pub fn split_key_by_load(&self, group: GroupId, span: &Span) -> Result<Key, Indivisible> {
+        self.0.get(group).map_or(Err(Indivisible::Idle), |replica| replica.load.split_key(span))
     }
 
     /// Notes why a busy range is not split, for its [`RangeLoad`]. `None` if it is not busy any more.
-    pub fn set_not_split(&self, range: RangeId, why: Option<&Indivisible>) {
-        if let Some(replica) = self.0.get(range) {
+    pub fn set_not_split(&self, group: GroupId, why: Option<&Indivisible>) {
+        if let Some(replica) = self.0.get(group) {
             replica.load.set_not_split(why);
         }
     }
 
     /// Counts the requests of a range anew: it was split.
-    pub fn reset_load(&self, range: RangeId) {
-        if let Some(replica) = self.0.get(range) {
+    pub fn reset_load(&self, group: GroupId) {
+        if let Some(replica) = self.0.get(group) {
             replica.load.begin();
             *replica.size.lock() = None;
         }
     }
 
     /// Whether clients hold more row locks in a range than a transfer of its leadership carries.
-    pub fn would_lose_locks(&self, range: RangeId) -> bool {
-        self.0.get(range).is_some_and(|replica| replica.would_lose_locks())
+    pub fn would_lose_locks(&self, group: GroupId) -> bool {
+        self.0.get(group).is_some_and(|replica| replica.would_lose_locks())
     }
 
     /// A follower of a range that is led here, which another leader would have to send a whole new snapshot.
-    pub fn catching_up(&self, range: RangeId) -> Option<NodeId> {
-        self.0.get(range).filter(|replica| replica.is_leading())?.catching_up()
+    pub fn catching_up(&self, group: GroupId) -> Option<NodeId> {
+        self.0.get(group).filter(|replica| replica.is_leading())?.catching_up()
     }
 
     /// Transfers the leadership of one range to another voter.
-    pub async fn transfer_leadership(&self, range: RangeId, to: NodeId) {
-        if let Some(replica) = self.0.get(range) {
+    pub async fn transfer_leadership(&self, group: GroupId, to: NodeId) {
+        if let Some(replica) = self.0.get(group) {
             replica.transfer_leadership(to).await;
         }
     }

@@ -10,7 +10,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use parking_lot::Mutex;
 use storage::Health;
 
@@ -34,7 +34,7 @@ struct Absence {
     /// These count only for the ranges in which they do not answer.
     connected: BTreeSet<NodeId>,
     /// The replicas there that need a snapshot anyway, because the log was truncated during their absence.
-    abandoned: BTreeSet<(NodeId, RangeId)>,
+    abandoned: BTreeSet<(NodeId, GroupId)>,
 }
 
 /// Who still needs the applied entries of a log, in the order in which they lose them.
@@ -76,7 +76,7 @@ impl Store {
             bytes <= shared.config.log_bytes_max || (bytes <= range_bytes && replica.may_keep_log())
         };
         !self.awaited_members(replica).is_empty()
-            && self.size(replica.range()).is_ok_and(is_small)
+            && self.size(replica.id()).is_ok_and(is_small)
             && shared.engines.log.health() == Health::Ok
     }
 
@@ -87,14 +87,14 @@ impl Store {
         members.retain(|node| {
             let is_away =
                 absence.nodes.contains(node) || silent.contains(node) && absence.connected.contains(node);
-            is_away && !absence.abandoned.contains(&(*node, replica.range()))
+            is_away && !absence.abandoned.contains(&(*node, replica.id()))
         });
         members
     }
 
     async fn truncate_log(&self, replica: &Replica, ignores_followers: bool) {
         if replica.truncate(ignores_followers).await {
-            let abandoned = self.awaited_members(replica).into_iter().map(|node| (node, replica.range()));
+            let abandoned = self.awaited_members(replica).into_iter().map(|node| (node, replica.id()));
             self.0.absent_nodes.0.lock().abandoned.extend(abandoned);
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Env;
-use base::{NodeId, RangeId, Span, Timestamp};
+use base::{GroupId, NodeId, Span, Timestamp};
 use proto::RangeDescriptor;
 use proto::wire::Durable as _;
 use proto::wire::replication::{Applied, LogId, Vote};
@@ -35,8 +35,8 @@ pub struct Survivor {
     pub voters: Vec<BTreeSet<NodeId>>,
     /// It is damaged or has lost log entries, and does not vote.
     pub quarantined: bool,
-    /// Set if the replica does not exist yet: its split is in the log of this range, and is not applied.
-    pub parent: Option<RangeId>,
+    /// Set if the replica does not exist yet: its split is in the log of this Raft group, and is not applied.
+    pub parent: Option<GroupId>,
     /// It has all writes that are older than this, if that is known.
     pub lag_max: Option<Duration>,
 }
@@ -49,7 +49,7 @@ pub struct Orders {
     /// New, empty ranges for keys that have no surviving replica.
     pub create: Vec<RangeDescriptor>,
     /// These replicas go into quarantine, because another node keeps the range.
-    pub discard: Vec<RangeId>,
+    pub discard: Vec<GroupId>,
 }
 
 impl Store {
@@ -165,7 +165,7 @@ fn remove_ended(data: &mut WriteBatch, ranges: &[RangeDescriptor]) {
 }
 
 /// M5: those of these Raft groups that another one of them supersedes.
-pub fn ended_groups<'a>(groups: impl IntoIterator<Item = &'a RangeDescriptor>) -> BTreeSet<RangeId> {
+pub fn ended_groups<'a>(groups: impl IntoIterator<Item = &'a RangeDescriptor>) -> BTreeSet<GroupId> {
     let ranges = sort_out(groups).1.into_iter();
     ranges.filter(RangeDescriptor::is_home).map(|range| range.id).collect()
 }
@@ -188,9 +188,9 @@ pub fn sort_out<'a>(
 }
 
 /// Deletes all that is stored by the keys of these spans.
-fn clear(data: &mut WriteBatch, range: RangeId, spans: &[Span]) {
+fn clear(data: &mut WriteBatch, group: GroupId, spans: &[Span]) {
     // The first one is the state of the range.
-    for DataSpan { space, start, end, .. } in range_spans(range, spans).into_iter().skip(1) {
+    for DataSpan { space, start, end, .. } in range_spans(group, spans).into_iter().skip(1) {
         data.delete_range(space, &start, &end);
     }
 }

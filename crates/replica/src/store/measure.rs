@@ -1,6 +1,6 @@
 //! What SQL and the console show of the replicas of a node: the sizes of their data, and their row locks.
 
-use base::{RangeId, Span};
+use base::{GroupId, RangeId, Span};
 use proto::{KvError, RowLockStatus};
 use storage::{Space, keys, size};
 
@@ -15,13 +15,13 @@ impl Store {
     ///
     /// # Errors
     /// If the engine cannot be read, or this node has no replica of the range.
-    pub async fn uncompressed_sizes(&self, range: RangeId, spans: Vec<Span>) -> Result<Vec<u64>, KvError> {
-        self.0.get(range).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
+    pub async fn uncompressed_sizes(&self, group: GroupId, spans: Vec<Span>) -> Result<Vec<u64>, KvError> {
+        self.0.get(group).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         let data = self.0.shared.engines.data.clone();
         let measure = move || -> storage::Result<Vec<u64>> {
             spans.iter().map(|span| size::uncompressed(&*data, span)).collect()
         };
-        self.0.shared.env.run_blocking(measure).await.map_err(|e| e.into_kv(range))
+        self.0.shared.env.run_blocking(measure).await.map_err(|e| e.into_kv(group))
     }
 
     /// For each range that this node leads, the bytes that [`Store::size`] does not count because they are in no file

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use proto::{KvError, RangeDescriptor};
 
 use super::Store;
@@ -36,14 +36,14 @@ impl Store {
     ///
     /// # Errors
     /// Also if this node does not lead the range in `term`.
-    pub async fn change_members(&self, range: RangeId, term: u64, members: &Members) -> Result<(), KvError> {
-        let replica = self.0.get(range).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
+    pub async fn change_members(&self, group: GroupId, term: u64, members: &Members) -> Result<(), KvError> {
+        let replica = self.0.get(group).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         replica.change_members(term, members).await
     }
 
     /// The term in which this node leads a range.
-    pub fn leader_term(&self, range: RangeId) -> Option<u64> {
-        self.0.get(range)?.leader_term()
+    pub fn leader_term(&self, group: GroupId) -> Option<u64> {
+        self.0.get(group)?.leader_term()
     }
 
     /// Whether Raft has other members than this descriptor shows: a change is running, or was interrupted.
@@ -55,8 +55,8 @@ impl Store {
     }
 
     /// Whether this node leads a range, and a quorum confirms that.
-    pub async fn has_lease(&self, range: RangeId) -> bool {
-        let Some(replica) = self.0.get(range) else { return false };
+    pub async fn has_lease(&self, group: GroupId) -> bool {
+        let Some(replica) = self.0.get(group) else { return false };
         replica.has_quorum().await
     }
 

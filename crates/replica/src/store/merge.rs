@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use base::RangeId;
+use base::GroupId;
 use proto::{KvError, Merge, MergeRequest, RangeDescriptor, Request, Response};
 use storage::Space;
 use tokio::time::Instant;
@@ -41,8 +41,8 @@ impl Store {
         is_join: bool,
         all_ready: impl Fn(Merge, bool) -> F,
     ) -> Result<(), KvError> {
-        let (range, other) = (left.id, right.id);
-        let failed = |why: &str| KvError::Unavailable { range, why: why.to_owned() };
+        let (group, other) = (left.id, right.id);
+        let failed = |why: &str| KvError::Unavailable { range: group, why: why.to_owned() };
         // M2: a descriptor does not tell non-voters from the voters of a joint configuration.
         if left.non_voters().next().is_some() && (self.is_changing(&left) || self.is_changing(&right)) {
             return Err(failed("its replicas are being changed"));
@@ -59,16 +59,16 @@ impl Store {
         if !all_ready(Merge::clone(&merge), true).await {
             return Err(failed("a replica has not confirmed the freeze"));
         }
-        match self.step(range, MergeRequest::Commit(merge, mark)).await? {
+        match self.step(group, MergeRequest::Commit(merge, mark)).await? {
             Response::Merged(true) => Ok(()),
             _ => Err(failed("the merge was aborted")),
         }
     }
 
     /// Executes a step, and tells the followers at once that it is committed.
-    async fn step(&self, range: RangeId, step: MergeRequest) -> Result<Response, KvError> {
-        let answer = self.send(range, Request::Merge(step)).await?;
-        if let Some(replica) = self.0.get(range) {
+    async fn step(&self, group: GroupId, step: MergeRequest) -> Result<Response, KvError> {
+        let answer = self.send(group, Request::Merge(step)).await?;
+        if let Some(replica) = self.0.get(group) {
             replica.tell_followers().await;
         }
         Ok(answer)
@@ -111,9 +111,9 @@ impl Store {
     ///
     /// # Errors
     /// If the engine cannot be read.
-    pub fn is_mergeable(&self, range: RangeId) -> Result<bool, KvError> {
+    pub fn is_mergeable(&self, group: GroupId) -> Result<bool, KvError> {
         let data = &self.0.shared.engines.data;
-        range::is_mergeable(|key| data.get(Space::Local, key), range).map_err(|e| e.into_kv(range))
+        range::is_mergeable(|key| data.get(Space::Local, key), group).map_err(|e| e.into_kv(group))
     }
 
     /// M5: deletes the replica of a range if `known` prove that it was merged away, unless the left replica here will
@@ -124,22 +124,22 @@ impl Store {
     /// If an engine fails.
     pub async fn remove_if_merged(
         &self,
-        range: RangeId,
+        group: GroupId,
         known: &[RangeDescriptor],
         is_all: bool,
     ) -> Result<bool, OpenError> {
-        let Some(here) = self.stored_descriptor(range)? else {
+        let Some(here) = self.stored_descriptor(group)? else {
             // A replica without data has no keys that prove anything.
-            let is_unknown = is_all && known.iter().all(|other| other.id != range);
+            let is_unknown = is_all && known.iter().all(|other| other.id != group);
             return Ok(
-                is_unknown && (self.delete_quarantined(range).await? || self.forget_empty(range).await?)
+                is_unknown && (self.delete_quarantined(group).await? || self.forget_empty(group).await?)
             );
         };
         if !known.iter().any(|other| other.supersedes(&here)) {
             return Ok(false);
         }
         let data = &self.0.shared.engines.data;
-        if let Some(merge) = range::frozen_for(|key| data.get(Space::Local, key), range)?
+        if let Some(merge) = range::frozen_for(|key| data.get(Space::Local, key), group)?
             && self.0.get(merge.left.id).is_some()
             && self.stored_descriptor(merge.left.id)?.is_some_and(|left| left == merge.left)
             && !self.0.shared.bugs.has(Bug::DeleteBeforeAbsorbed)
@@ -147,21 +147,21 @@ impl Store {
             return Ok(false);
         }
         base::sometimes!("the replica of a merged range was left behind");
-        self.discard(range).await
+        self.discard(group).await
     }
 
     /// Deletes the replica of a range that no longer exists. `false` if there is none, or the disk is full.
-    pub(super) async fn discard(&self, range: RangeId) -> Result<bool, OpenError> {
-        Ok(self.delete_quarantined(range).await? || self.remove(range, async { true }).await?)
+    pub(super) async fn discard(&self, group: GroupId) -> Result<bool, OpenError> {
+        Ok(self.delete_quarantined(group).await? || self.remove(group, async { true }).await?)
     }
 
     /// Closes a replica that still waits for its first snapshot, as a restart would. A leader can create it again.
-    async fn forget_empty(&self, range: RangeId) -> Result<bool, OpenError> {
-        let _lock = self.0.locks.lock(range).await;
-        let Some(replica) = self.0.get(range) else { return Ok(false) };
+    async fn forget_empty(&self, group: GroupId) -> Result<bool, OpenError> {
+        let _lock = self.0.locks.lock(group).await;
+        let Some(replica) = self.0.get(group) else { return Ok(false) };
         replica.stop("no node knows the range").await;
-        let installed = self.stored_descriptor(range)?;
-        self.0.forget(range);
+        let installed = self.stored_descriptor(group)?;
+        self.0.forget(group);
         match installed {
             Some(descriptor) => self.add(descriptor).await.map(|()| false),
             None => Ok(true),

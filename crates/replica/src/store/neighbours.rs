@@ -11,7 +11,7 @@ use std::io;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, Weak};
 
-use base::RangeId;
+use base::GroupId;
 use proto::wire::Durable as _;
 use proto::{BoxFuture, Merge, RangeDescriptor};
 use storage::keys::{self, RangeState};
@@ -29,7 +29,7 @@ pub(crate) struct Neighbours(Arc<OnceLock<Weak<Inner>>>);
 /// The stopped replica of a range whose merge is being written.
 pub(crate) struct Absorbed {
     store: Store,
-    range: RangeId,
+    group: GroupId,
     lock: RangeLock,
 }
 
@@ -76,21 +76,21 @@ impl Neighbours {
     }
 
     /// Quarantines the replica whose state machine calls this. The state machine must apply nothing more.
-    pub(crate) fn quarantine(&self, range: RangeId) -> BoxFuture<'_, io::Result<()>> {
+    pub(crate) fn quarantine(&self, group: GroupId) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(async move {
             let store = self.store()?;
             store
-                .give_up(range, "its replica on this node has violated an invariant")
+                .give_up(group, "its replica on this node has violated an invariant")
                 .await
                 .map_err(io::Error::other)
         })
     }
 
     async fn stop_right(&self, merge: &Merge, batch: &mut WriteBatch) -> io::Result<Absorbed> {
-        let (store, range) = (self.store()?, merge.right.id);
-        let lock = store.0.locks.lock(range).await;
+        let (store, group) = (self.store()?, merge.right.id);
+        let lock = store.0.locks.lock(group).await;
         // It stays listed until the batch is written: its keys are not missing.
-        let right = store.0.get(range);
+        let right = store.0.get(group);
         if let Some(right) = &right {
             right.stop("it was merged with its neighbour").await;
         }
@@ -99,15 +99,15 @@ impl Neighbours {
         let is_frozen = store.is_frozen_here(merge).map_err(io::Error::other)?;
         if is_frozen || store.0.shared.bugs.has(Bug::AbsorbWithoutCheck) {
             self.expect_guests(&merge.merged());
-            removal::remove_state(range, batch);
-            return Ok(Absorbed { store, range, lock });
+            removal::remove_state(group, batch);
+            return Ok(Absorbed { store, group, lock });
         }
         if right.is_some() {
             // Replica GC deletes it.
-            let known = store.stored_descriptor(range).map_err(io::Error::other)?;
-            store.0.forget(range);
+            let known = store.stored_descriptor(group).map_err(io::Error::other)?;
+            store.0.forget(group);
             store
-                .add(known.unwrap_or_else(|| removal::empty_descriptor(range)))
+                .add(known.unwrap_or_else(|| removal::empty_descriptor(group)))
                 .await
                 .map_err(io::Error::other)?;
         }
@@ -117,7 +117,7 @@ impl Neighbours {
             .give_up(merge.left.id, "its replica on this node cannot apply a merge")
             .await
             .map_err(io::Error::other)?;
-        Err(io::Error::other(format!("this node lacks the data of {range}, which was merged into the range")))
+        Err(io::Error::other(format!("this node lacks the data of {group}, which was merged into the range")))
     }
 
     /// Call this before the descriptor of a Raft group is written with further ranges, so that they are found by key.
@@ -165,19 +165,19 @@ impl Neighbours {
 impl Absorbed {
     /// The merge is written. The log of the right range is deleted once that is durable (T13).
     pub(crate) fn written(self) {
-        let Absorbed { store, range, lock } = self;
+        let Absorbed { store, group, lock } = self;
         base::sometimes!("a replica has absorbed its neighbour");
-        store.0.forget(range);
+        store.0.forget(group);
         let env = store.0.shared.env.clone();
         env.spawn("merged-log", async move {
             let _lock = lock;
             let data = store.0.shared.engines.data.clone();
             let deleted = match store.0.shared.env.run_blocking(move || data.sync()).await {
-                Ok(()) => store.finish_removal(range).await,
+                Ok(()) => store.finish_removal(group).await,
                 Err(error) => Err(error),
             };
             if let Err(error) = deleted {
-                tracing::warn!(%range, %error, "cannot delete the log of a merged range; the next start does it");
+                tracing::warn!(range = %group, %error, "cannot delete the log of a merged range; the next start does it");
             }
         });
     }
@@ -226,19 +226,19 @@ impl Store {
     }
 
     /// Quarantines a replica from within its state machine, which cannot wait for its own end.
-    async fn give_up(&self, range: RangeId, why: &'static str) -> Result<(), Error> {
-        self.mark(&[range]).await?;
-        let known = self.stored_descriptor(range)?.unwrap_or_else(|| removal::empty_descriptor(range));
-        let Some(replica) = self.0.get(range) else {
+    async fn give_up(&self, group: GroupId, why: &'static str) -> Result<(), Error> {
+        self.mark(&[group]).await?;
+        let known = self.stored_descriptor(group)?.unwrap_or_else(|| removal::empty_descriptor(group));
+        let Some(replica) = self.0.get(group) else {
             // It is being opened.
-            self.0.quarantined.write().insert(range, known);
+            self.0.quarantined.write().insert(group, known);
             return Ok(());
         };
         replica.close(why);
         let store = self.clone();
         self.0.shared.env.spawn("quarantine", async move {
-            if let Err(error) = store.quarantine(range).await {
-                store.0.shared.fail(&format!("cannot quarantine the replica of {range}: {error}"));
+            if let Err(error) = store.quarantine(group).await {
+                store.0.shared.fail(&format!("cannot quarantine the replica of {group}: {error}"));
             }
         });
         Ok(())

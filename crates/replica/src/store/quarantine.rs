@@ -19,7 +19,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use proto::RangeDescriptor;
 use storage::keys::{self, NodeState, RangeState};
 use storage::{CursorOptions, Engine, Error, Space, WriteBatch};
@@ -32,11 +32,11 @@ use crate::raft::{Message, Reply};
 pub(super) const MARK: &[u8] = &[1];
 
 /// The ranges in quarantine, with their descriptors on disk.
-pub(super) type Quarantined = BTreeMap<RangeId, RangeDescriptor>;
+pub(super) type Quarantined = BTreeMap<GroupId, RangeDescriptor>;
 
 impl Store {
     /// The ranges whose replicas here have lost acknowledged log entries. They take no part until they are rebuilt.
-    pub fn quarantined(&self) -> Vec<RangeId> {
+    pub fn quarantined(&self) -> Vec<GroupId> {
         self.0.quarantined.read().keys().copied().collect()
     }
 
@@ -58,7 +58,7 @@ impl Store {
         let mut marked = self.note_lost_log().await;
         loop {
             let replicas = self.0.all_that(|replica| !replica.is_sole_voter());
-            let ranges: Vec<RangeId> = replicas.iter().map(|replica| replica.range()).collect();
+            let ranges: Vec<GroupId> = replicas.iter().map(|replica| replica.id()).collect();
             if ranges.is_empty() {
                 break;
             }
@@ -88,34 +88,34 @@ impl Store {
     }
 
     /// Stops a replica and marks it, so that it stays out after a restart.
-    pub(super) async fn quarantine(&self, range: RangeId) -> Result<(), OpenError> {
-        match self.stop_replica(range).await? {
-            true => Ok(self.mark(&[range]).await?),
+    pub(super) async fn quarantine(&self, group: GroupId) -> Result<(), OpenError> {
+        match self.stop_replica(group).await? {
+            true => Ok(self.mark(&[group]).await?),
             false => Ok(()),
         }
     }
 
     /// [`Store::quarantine`] for a replica whose leader has noticed a lost log.
-    async fn quarantine_for_lost_log(&self, range: RangeId) -> Result<(), OpenError> {
-        let stopped = self.stop_replica(range).await;
+    async fn quarantine_for_lost_log(&self, group: GroupId) -> Result<(), OpenError> {
+        let stopped = self.stop_replica(group).await;
         // Before the mark: with that, no leader would notice the loss again after a crash.
         let noted = self.note_lost_log().await;
         if stopped? {
-            self.mark(&[range]).await?;
+            self.mark(&[group]).await?;
         }
         Ok(noted?)
     }
 
     /// Stops a replica and adds it to those in quarantine. Returns whether there was one.
-    async fn stop_replica(&self, range: RangeId) -> Result<bool, OpenError> {
+    async fn stop_replica(&self, group: GroupId) -> Result<bool, OpenError> {
         // Meanwhile no new replica of the range may be created.
-        let _lock = self.0.locks.lock(range).await;
-        let Some(replica) = self.0.get(range) else { return Ok(false) };
-        tracing::warn!(%range, "this replica is damaged or has lost acknowledged log entries, and will be rebuilt from a snapshot");
+        let _lock = self.0.locks.lock(group).await;
+        let Some(replica) = self.0.get(group) else { return Ok(false) };
+        tracing::warn!(range = %group, "this replica is damaged or has lost acknowledged log entries, and will be rebuilt from a snapshot");
         replica.stop(WHY).await;
         let known = replica.known_descriptor().map_err(|e| OpenError::Corrupt(e.to_string()))?;
-        self.0.quarantined.write().insert(range, known.unwrap_or_else(|| empty_descriptor(range)));
-        self.0.forget(range);
+        self.0.quarantined.write().insert(group, known.unwrap_or_else(|| empty_descriptor(group)));
+        self.0.forget(group);
         base::sometimes!("a replica that had lost acknowledged log was quarantined");
         Ok(true)
     }
@@ -137,7 +137,7 @@ impl Store {
         self.0.shared.env.spawn("quarantine", async move { drop(telling.await) });
     }
 
-    pub(super) async fn mark(&self, ranges: &[RangeId]) -> Result<(), Error> {
+    pub(super) async fn mark(&self, ranges: &[GroupId]) -> Result<(), Error> {
         let mut batch = WriteBatch::new();
         for range in ranges {
             batch.put(Space::Local, &keys::range_state_key(*range, RangeState::Quarantined), MARK);
@@ -147,27 +147,27 @@ impl Store {
     }
 
     /// The answer of a replica in quarantine. `None`: it is not in quarantine, and handles the message itself.
-    pub(super) fn answer_in_quarantine(&self, range: RangeId, message: &Message) -> Option<Option<Reply>> {
+    pub(super) fn answer_in_quarantine(&self, group: GroupId, message: &Message) -> Option<Option<Reply>> {
         if message.says_log_lost() {
             let store = self.clone();
             // The sender does not wait until the replica has stopped.
             self.0.shared.env.spawn("quarantine", async move {
-                if let Err(error) = store.quarantine_for_lost_log(range).await {
-                    tracing::error!(%range, %error, "cannot quarantine a replica that has lost log entries");
+                if let Err(error) = store.quarantine_for_lost_log(group).await {
+                    tracing::error!(range = %group, %error, "cannot quarantine a replica that has lost log entries");
                 }
             });
             return Some(Some(Reply::log_lost()));
         }
-        let is_out = self.0.quarantined.read().contains_key(&range);
+        let is_out = self.0.quarantined.read().contains_key(&group);
         // Leaders must learn of it. Candidates get no answer.
         is_out.then(|| message.from_leader().map(|_| Reply::log_lost()))
     }
 
     /// Those of `ranges` that are led here and in which `node` has no vote, so that nothing depends on its votes and
     /// acknowledgements.
-    pub async fn without_vote_of(&self, node: NodeId, ranges: &[RangeId]) -> Vec<RangeId> {
+    pub async fn without_vote_of(&self, node: NodeId, ranges: &[GroupId]) -> Vec<GroupId> {
         let replicas = ranges.iter().filter_map(|range| self.0.get(*range));
-        let asked = replicas.map(|replica| async move { (replica.range(), replica.has_no_vote(node).await) });
+        let asked = replicas.map(|replica| async move { (replica.id(), replica.has_no_vote(node).await) });
         let answers = futures::future::join_all(asked).await;
         answers.into_iter().filter(|(_, without_vote)| *without_vote).map(|(range, _)| range).collect()
     }
@@ -177,12 +177,12 @@ impl Store {
     ///
     /// # Errors
     /// If an engine fails.
-    pub async fn delete_quarantined(&self, range: RangeId) -> Result<bool, OpenError> {
-        let _lock = self.0.locks.lock(range).await;
-        let Some(descriptor) = self.0.quarantined.read().get(&range).cloned() else { return Ok(false) };
+    pub async fn delete_quarantined(&self, group: GroupId) -> Result<bool, OpenError> {
+        let _lock = self.0.locks.lock(group).await;
+        let Some(descriptor) = self.0.quarantined.read().get(&group).cloned() else { return Ok(false) };
         let deleted = self.delete(&descriptor).await?;
         if deleted {
-            self.0.quarantined.write().remove(&range);
+            self.0.quarantined.write().remove(&group);
         }
         Ok(deleted)
     }

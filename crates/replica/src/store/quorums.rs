@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use parking_lot::Mutex;
 
 use super::Store;
@@ -55,13 +55,13 @@ pub(super) struct KnownDisks {
 impl Store {
     /// The voters of a range. `None` if the replica here is missing or empty, or is being removed: it may never learn
     /// how that change has ended.
-    pub fn voters(&self, range: RangeId) -> Option<Voters> {
-        self.known_voters(&*self.0.get(range)?)
+    pub fn voters(&self, group: GroupId) -> Option<Voters> {
+        self.known_voters(&*self.0.get(group)?)
     }
 
     /// [`Store::voters`] of all ranges for which there are any.
-    pub fn all_voters(&self) -> Vec<(RangeId, Voters)> {
-        let known = |replica: &Replica| Some((replica.range(), self.known_voters(replica)?));
+    pub fn all_voters(&self) -> Vec<(GroupId, Voters)> {
+        let known = |replica: &Replica| Some((replica.id(), self.known_voters(replica)?));
         self.0.all().iter().filter_map(|replica| known(replica)).collect()
     }
 
@@ -93,11 +93,11 @@ impl Store {
     }
 
     /// Whether this node ignores a message with data, to keep the rest of its reserve for the ranges that need it.
-    pub(super) fn saves_reserve(&self, range: RangeId, message: &Message) -> bool {
+    pub(super) fn saves_reserve(&self, group: GroupId, message: &Message) -> bool {
         self.0.disks.is_any_full.load(Ordering::Relaxed)
             && self.0.disk_admission.is_reserve_low()
             && matches!(message.kind(), MessageKind::Append | MessageKind::Snapshot)
-            && self.voters(range).is_some_and(|voters| {
+            && self.voters(group).is_some_and(|voters| {
                 let disks = self.0.disks.last.lock();
                 voters.has_quorum(|node| disks.healthy.contains(&node))
             })

@@ -10,7 +10,7 @@
 //! Members with an old membership may still rely on the deleted log. So without its log the replica votes for no
 //! candidate until it has a snapshot.
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use proto::RangeDescriptor;
 use storage::keys::{self, RaftState, RangeState};
 use storage::{CursorOptions, Engine, Engines, Error, Space, WriteBatch};
@@ -24,39 +24,39 @@ use crate::raft::{DataSpan, range_spans};
 pub(super) const MARK: &[u8] = &[1];
 
 /// The descriptor of a range that is not known here.
-pub(super) fn empty_descriptor(range: RangeId) -> RangeDescriptor {
+pub(super) fn empty_descriptor(group: GroupId) -> RangeDescriptor {
     let span = Span::new(Key::MIN, Key::MIN);
-    RangeDescriptor { id: range, span, replicas: Vec::new(), generation: 0, raft_group: None }
+    RangeDescriptor { id: group, span, replicas: Vec::new(), generation: 0, raft_group: None }
 }
 
 impl Store {
     /// Ranges whose replicas here have had no leader for longer than an election takes. Their other members may have
     /// removed this node, and would not tell it.
-    pub fn leaderless(&self) -> Vec<RangeId> {
-        self.0.all_that(|replica| replica.is_expired()).iter().map(|replica| replica.range()).collect()
+    pub fn leaderless(&self) -> Vec<GroupId> {
+        self.0.all_that(|replica| replica.is_expired()).iter().map(|replica| replica.id()).collect()
     }
 
     /// [`Store::leaderless`], and the ranges that are led here without a quorum. A leader that was isolated learns of no
     /// later term if the other replicas have been merged or moved away.
-    pub fn possibly_outdated(&self) -> Vec<RangeId> {
+    pub fn possibly_outdated(&self) -> Vec<GroupId> {
         let found = self.0.all_that(|replica| replica.is_expired() || replica.has_lost_quorum());
-        found.iter().map(|replica| replica.range()).collect()
+        found.iter().map(|replica| replica.id()).collect()
     }
 
-    /// There is a sign that the replica of `range` here is outdated. If the range is quiescent, the replica would wait
+    /// There is a sign that the replica of `group` here is outdated. If the group is quiescent, the replica would wait
     /// minutes for a heartbeat; now it asks for votes. A leader that still has it as a member answers with a heartbeat.
     /// Otherwise it becomes [`Store::possibly_outdated`]. So does a quiescent leader that gets no answers.
-    pub fn doubt_leader(&self, range: RangeId) {
-        if let Some(replica) = self.0.get(range) {
+    pub fn doubt_leader(&self, group: GroupId) {
+        if let Some(replica) = self.0.get(group) {
             replica.doubt_leader();
         }
     }
 
     /// Those of `ranges` that are led here and of which `node` is no member any more.
-    pub async fn without(&self, node: NodeId, ranges: &[RangeId]) -> Vec<RangeId> {
+    pub async fn without(&self, node: NodeId, ranges: &[GroupId]) -> Vec<GroupId> {
         let replicas = ranges.iter().filter_map(|range| self.0.get(*range));
         let asked =
-            replicas.map(|replica| async move { (replica.range(), replica.confirms_removal(node).await) });
+            replicas.map(|replica| async move { (replica.id(), replica.confirms_removal(node).await) });
         let answers = futures::future::join_all(asked).await;
         answers.into_iter().filter(|(_, removed)| *removed).map(|(range, _)| range).collect()
     }
@@ -69,17 +69,17 @@ impl Store {
     /// If an engine fails, or the replica cannot be opened again.
     pub async fn remove(
         &self,
-        range: RangeId,
+        group: GroupId,
         confirmed: impl Future<Output = bool>,
     ) -> Result<bool, OpenError> {
-        let _lock = self.0.locks.lock(range).await;
-        let Some(replica) = self.0.get(range) else { return Ok(false) };
+        let _lock = self.0.locks.lock(group).await;
+        let Some(replica) = self.0.get(group) else { return Ok(false) };
         // An entry that it was still applying may be a split, or write after the deletion.
         replica.stop("its replica on this node may have been replaced").await;
         let known = replica.known_descriptor().map_err(|e| OpenError::Corrupt(e.to_string()))?;
-        let descriptor = known.unwrap_or_else(|| empty_descriptor(range));
+        let descriptor = known.unwrap_or_else(|| empty_descriptor(group));
         let removed = confirmed.await && self.delete(&descriptor).await?;
-        self.0.forget(range);
+        self.0.forget(group);
         if !removed {
             self.add(descriptor).await?;
         }
@@ -88,22 +88,22 @@ impl Store {
 
     /// Deletes a log whose range was lost. With it go the acknowledged entries, so the next replica votes for no
     /// candidate before it has a snapshot.
-    pub(super) async fn forget_log(&self, range: RangeId) -> Result<(), OpenError> {
-        let (start, end) = keys::entry_span(range, 0, u64::MAX);
+    pub(super) async fn forget_log(&self, group: GroupId) -> Result<(), OpenError> {
+        let (start, end) = keys::entry_span(group, 0, u64::MAX);
         let mut cursor =
             self.0.shared.engines.log.snapshot()?.cursor(Space::Log, CursorOptions::within(start, end))?;
         if cursor.seek_to_first()? {
-            tracing::info!(%range, "deleting a log whose range was lost in a crash");
+            tracing::info!(range = %group, "deleting a log whose range was lost in a crash");
             base::sometimes!("the log of a range that was lost in a crash was deleted");
-            self.delete_log(range).await?;
+            self.delete_log(group).await?;
         }
         Ok(())
     }
 
-    async fn delete_log(&self, range: RangeId) -> Result<(), Error> {
+    async fn delete_log(&self, group: GroupId) -> Result<(), Error> {
         let (done, written) = oneshot::channel();
         let tell = Box::new(move |result: &Result<(), String>| drop(done.send(result.clone())));
-        self.0.writer.enqueue(true, |batch| delete_log(range, batch), Some(tell));
+        self.0.writer.enqueue(true, |batch| delete_log(group, batch), Some(tell));
         match written.await {
             Ok(Err(why)) => Err(Error::Io(why)),
             // Without an answer, the node is stopping.
@@ -138,11 +138,11 @@ impl Store {
     }
 
     /// Deletes the log of a replica whose [`remove_state`] is durable.
-    pub(super) async fn finish_removal(&self, range: RangeId) -> Result<(), Error> {
+    pub(super) async fn finish_removal(&self, group: GroupId) -> Result<(), Error> {
         // After the writes that the replica has left in the writer's queue.
-        self.delete_log(range).await?;
+        self.delete_log(group).await?;
         let data = self.0.shared.engines.data.clone();
-        self.0.shared.env.run_blocking(move || unmark(&*data, range)).await
+        self.0.shared.env.run_blocking(move || unmark(&*data, group)).await
     }
 }
 
@@ -159,31 +159,31 @@ fn delete_data(data: &dyn Engine, range: &RangeDescriptor) -> Result<(), Error> 
 }
 
 /// Deletes what is stored by the id of a range, and marks that its log must still be deleted.
-pub(crate) fn remove_state(range: RangeId, batch: &mut WriteBatch) {
-    for (start, end) in [keys::range_span(range), keys::staged_span(range)] {
+pub(crate) fn remove_state(group: GroupId, batch: &mut WriteBatch) {
+    for (start, end) in [keys::range_span(group), keys::staged_span(group)] {
         batch.delete_range(Space::Local, &start, &end);
     }
-    batch.put(Space::Local, &keys::range_state_key(range, RangeState::Removed), MARK);
+    batch.put(Space::Local, &keys::range_state_key(group, RangeState::Removed), MARK);
     missing_spans::mark_all_missing(batch);
 }
 
-fn is_marked(data: &dyn Engine, range: RangeId) -> Result<bool, Error> {
-    Ok(data.get(Space::Local, &keys::range_state_key(range, RangeState::Removed))?.is_some())
+fn is_marked(data: &dyn Engine, group: GroupId) -> Result<bool, Error> {
+    Ok(data.get(Space::Local, &keys::range_state_key(group, RangeState::Removed))?.is_some())
 }
 
 /// Deletes the whole Raft state except the vote.
-fn delete_log(range: RangeId, batch: &mut WriteBatch) {
-    let (start, end) = keys::entry_span(range, 0, u64::MAX);
+fn delete_log(group: GroupId, batch: &mut WriteBatch) {
+    let (start, end) = keys::entry_span(group, 0, u64::MAX);
     batch.delete_range(Space::Log, &start, &end);
     for state in [RaftState::Committed, RaftState::Purged] {
-        batch.delete(Space::Log, &keys::raft_state_key(range, state));
+        batch.delete(Space::Log, &keys::raft_state_key(group, state));
     }
 }
 
 /// Removes the mark. Durable when it returns: the range may get a new log here.
-fn unmark(data: &dyn Engine, range: RangeId) -> Result<(), Error> {
+fn unmark(data: &dyn Engine, group: GroupId) -> Result<(), Error> {
     let mut batch = WriteBatch::new();
-    batch.delete(Space::Local, &keys::range_state_key(range, RangeState::Removed));
+    batch.delete(Space::Local, &keys::range_state_key(group, RangeState::Removed));
     data.write_reserved(&batch, true)
 }
 
@@ -243,7 +243,7 @@ mod tests {
         let left: Vec<_> = disks.log.dump(Space::Log).into_iter().map(|(key, _)| key.to_vec()).collect();
         assert_eq!(left, [vote]);
         assert!(disks.data.dump(Space::Mvcc).is_empty());
-        let missing = keys::range_state_key(RangeId(0), RangeState::Overtaken);
+        let missing = keys::range_state_key(GroupId(0), RangeState::Overtaken);
         let left: Vec<_> = disks.data.dump(Space::Local).into_iter().map(|(key, _)| key.to_vec()).collect();
         assert_eq!(left, [missing]);
 

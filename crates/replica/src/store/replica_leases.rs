@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use base::{NodeId, RangeId, Span};
+use base::{GroupId, NodeId, Span};
 use proto::replica_leases::{LeaseAnswer, LeaseGrant, LeaseGrants};
 use proto::{KvError, Request, Response};
 use tokio::sync::Notify;
@@ -12,8 +12,8 @@ use crate::replica::Replica;
 
 impl Store {
     /// The grants on these spans that are due, if the range is led here. Only one task may call this.
-    pub fn grant_replica_leases(&self, range: RangeId, spans: &[Span]) -> Vec<(NodeId, LeaseGrant)> {
-        self.0.get(range).map(|replica| replica.grant_replica_leases(spans)).unwrap_or_default()
+    pub fn grant_replica_leases(&self, group: GroupId, spans: &[Span]) -> Vec<(NodeId, LeaseGrant)> {
+        self.0.get(group).map(|replica| replica.grant_replica_leases(spans)).unwrap_or_default()
     }
 
     /// Notified when a write or a read waits for the next grants.
@@ -22,14 +22,14 @@ impl Store {
     }
 
     /// Takes the grants of another node.
-    pub fn accept_leases(&self, grants: LeaseGrants) -> Vec<(RangeId, LeaseAnswer)> {
+    pub fn accept_leases(&self, grants: LeaseGrants) -> Vec<(GroupId, LeaseAnswer)> {
         let accept =
-            |(range, grant): (RangeId, LeaseGrant)| Some((range, self.0.get(range)?.accept_lease(grant)?));
+            |(group, grant): (GroupId, LeaseGrant)| Some((group, self.0.get(group)?.accept_lease(grant)?));
         grants.into_iter().filter_map(accept).collect()
     }
 
     /// Takes the answers to grants of this node.
-    pub fn note_lease_answers(&self, from: NodeId, answers: &[(RangeId, LeaseAnswer)]) {
+    pub fn note_lease_answers(&self, from: NodeId, answers: &[(GroupId, LeaseAnswer)]) {
         for (range, answer) in answers {
             if let Some(replica) = self.0.get(*range) {
                 replica.note_lease_answer(from, answer);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use proto::BoxFuture;
 use tokio::time::{Instant, sleep};
 
@@ -38,7 +38,7 @@ impl Transport for Observed {
     fn call(
         &self,
         to: NodeId,
-        range: RangeId,
+        group: GroupId,
         message: Message,
         within: Duration,
     ) -> BoxFuture<'static, Result<Reply, TransportError>> {
@@ -48,7 +48,7 @@ impl Transport for Observed {
         let is_late = is_append && links.appends.fetch_add(1, Relaxed) % 3 == 1 && links.reorder;
         links.pipelined.fetch_add(u64::from(is_pipelined), Relaxed);
         links.verdicts.fetch_add(u64::from(message.says_log_lost()), Relaxed);
-        let calling = self.0.call(to, range, message, within);
+        let calling = self.0.call(to, group, message, within);
         Box::pin(async move {
             if is_late {
                 sleep(ROUND_TRIP / 3).await;
@@ -63,7 +63,7 @@ impl Transport for Observed {
         self.0.round_trip(to).filter(|_| !self.1.are_old)
     }
 
-    fn tell_committed(&self, to: NodeId, notices: Vec<(RangeId, Message)>) {
+    fn tell_committed(&self, to: NodeId, notices: Vec<(GroupId, Message)>) {
         self.1.notices.fetch_add(1, Relaxed);
         self.0.tell_committed(to, notices);
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use storage::{Engine, Space, WriteBatch, keys};
 
 use super::three::TestNetwork;
@@ -43,7 +43,7 @@ async fn snapshots(range_bytes: usize, seen: Seen, budget: u64) -> u64 {
     for (_, store) in network.all() {
         store.keep_log_budget(budget).await;
     }
-    let catching_up = || network.all().into_iter().find_map(|(_, store)| store.catching_up(RangeId(1)));
+    let catching_up = || network.all().into_iter().find_map(|(_, store)| store.catching_up(GroupId(1)));
     let was_catching_up = catching_up() == Some(away);
     network.heal();
     for _ in 0..10 {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 
 use super::split::{Cluster, NODES, split};
 use crate::planted::Bugs;
@@ -24,7 +24,7 @@ async fn a_follower_that_applies_the_marker_among_other_entries_has_the_same_che
     cluster.store(leader).begin_check(R1, CHECK).await.expect("a quorum");
     let expected = checksum(leader).await.expect("a checksum");
     cluster.send(R1, commit(&["c"])).await;
-    cluster.send(R1, split("m", RangeId(2))).await;
+    cluster.send(R1, split("m", GroupId(2))).await;
     assert!(matches!(checksum(late).await, Err(CheckError::Unknown(_))));
     cluster.network.heal();
     for node in NODES {

@@ -9,7 +9,7 @@ mod loads;
 use std::path::Path;
 use std::sync::Arc;
 
-use base::{Key, RangeId};
+use base::{GroupId, Key};
 use bytes::Bytes;
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -302,7 +302,7 @@ fn keys_on(side: usize, n: u64) -> [String; 3] {
 }
 
 /// The range of a key. Fails unless the ranges of the store cover every key exactly once.
-fn range_of(store: &Store, key: &str) -> Result<RangeId, String> {
+fn range_of(store: &Store, key: &str) -> Result<GroupId, String> {
     let ranges = store.descriptors().map_err(|e| e.to_string())?;
     let whole = ranges.first().is_some_and(|first| first.span.start == Key::MIN)
         && ranges.last().is_some_and(|last| last.span.end == Key::MAX)
@@ -321,7 +321,7 @@ async fn commit_on(store: &Store, side: usize, n: u64) -> Result<(), String> {
     store.send(range, commit(&keys)).await.map(drop).map_err(|e| format!("commit {n} in {range}: {e}"))
 }
 
-async fn split(store: &Store, at: &str, child: RangeId) {
+async fn split(store: &Store, at: &str, child: GroupId) {
     let range = range_of(store, at).unwrap();
     let request = SplitRequest { at: Key::from(at.as_bytes()), child };
     store.send(range, Request::Split(request)).await.unwrap();
@@ -343,12 +343,12 @@ async fn crash_points_of_splits(bugs: Bugs) -> Vec<CrashPoint> {
             *recorder.acknowledged.lock() = done;
         }
         match n {
-            3 => split(&store, "m", RangeId(2)).await,
-            6 => split(&store, "w", RangeId(3)).await,
+            3 => split(&store, "m", GroupId(2)).await,
+            6 => split(&store, "w", GroupId(3)).await,
             _ => {}
         }
     }
-    assert_eq!(range_of(&store, "x/1"), Ok(RangeId(3)));
+    assert_eq!(range_of(&store, "x/1"), Ok(GroupId(3)));
     store.shutdown().await;
     std::mem::take(&mut *recorder.points.lock())
 }

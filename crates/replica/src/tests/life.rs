@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base::env::Blocking;
 use base::metrics::Registry;
-use base::{Key, RangeId, Span, Timestamp};
+use base::{GroupId, Key, Span, Timestamp};
 use futures::future::join_all;
 use proto::wire::Durable;
 use proto::wire::replication::Vote;
@@ -94,7 +94,7 @@ async fn the_first_ranges_are_created_once() {
 #[tokio::test(start_paused = true)]
 async fn a_range_that_is_not_here_is_not_served() {
     let store = Setup::default().open(&Disks::default()).await;
-    let answer = store.send(RangeId(9), commit(&[])).await;
+    let answer = store.send(GroupId(9), commit(&[])).await;
     assert!(matches!(answer, Err(KvError::RangeChanged { .. })), "{answer:?}");
     store.shutdown().await;
 }

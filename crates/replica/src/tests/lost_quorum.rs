@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base::env::Blocking;
-use base::{Key, NodeId, RangeId, Span, Timestamp};
+use base::{GroupId, Key, NodeId, Span, Timestamp};
 use proto::wire::Durable as _;
 use proto::{Merge, MergeRequest, RangeDescriptor, ReplicaDescriptor, Request, Response};
 use storage::keys::{self, RaftState};
@@ -16,9 +16,9 @@ use crate::lost_quorum::{Orders, carry_out};
 use crate::planted::Bugs;
 use crate::testing::{self, R1, commit, get};
 
-const R2: RangeId = RangeId(2);
+const R2: GroupId = GroupId(2);
 
-fn alone(node: NodeId, id: RangeId, start: Key, end: Key) -> RangeDescriptor {
+fn alone(node: NodeId, id: GroupId, start: Key, end: Key) -> RangeDescriptor {
     let replicas = vec![ReplicaDescriptor { node, voter: true }];
     RangeDescriptor { id, span: Span::new(start, end), replicas, generation: 9, raft_group: None }
 }
@@ -40,8 +40,8 @@ async fn recover(cluster: &mut Cluster, node: NodeId, orders: &Orders) -> Store 
     cluster.open(node).await
 }
 
-async fn has(store: &Store, range: RangeId, key: &str) -> bool {
-    matches!(store.send(range, get(key)).await.expect("it is served"), Response::Get(values) if values[0].is_some())
+async fn has(store: &Store, group: GroupId, key: &str) -> bool {
+    matches!(store.send(group, get(key)).await.expect("it is served"), Response::Get(values) if values[0].is_some())
 }
 
 /// The leader has acknowledged the entries to clients, but the survivor does not know that they are committed.
@@ -82,11 +82,11 @@ async fn keys_are_given_up_and_empty_ranges_are_created() {
     cluster.converge().await;
     let (keep, create) =
         (vec![alone(node, R1, Key::MIN, key("m"))], vec![alone(node, R2, key("p"), Key::MAX)]);
-    let store = recover(&mut cluster, node, &Orders { keep, create, discard: vec![RangeId(3)] }).await;
+    let store = recover(&mut cluster, node, &Orders { keep, create, discard: vec![GroupId(3)] }).await;
     until("both ranges are led", || store.led_ids() == [R1, R2]).await;
     assert!(has(&store, R1, "a").await && !has(&store, R2, "x").await);
     assert_eq!(cluster.disks[0].data.dump(Space::Mvcc).len(), 1);
-    assert_eq!(store.quarantined(), [RangeId(3)]);
+    assert_eq!(store.quarantined(), [GroupId(3)]);
     cluster.send(R2, commit(&["x"])).await;
     store.shutdown().await;
 }
@@ -108,7 +108,7 @@ async fn a_replica_whose_keys_a_newer_range_has_taken_over_ends_and_leaves_its_d
 }
 
 /// A survivor whose log has the commit of a merge, which it has not applied. `damage` changes its data.
-async fn before_a_merge(damage: &WriteBatch) -> (Cluster, Vec<(RangeId, Key)>) {
+async fn before_a_merge(damage: &WriteBatch) -> (Cluster, Vec<(GroupId, Key)>) {
     let (mut cluster, node) = (Cluster::start(Bugs::default()).await, NODES[0]);
     let (leader, _) = cluster.send(R1, split("m", R2)).await;
     cluster.send(R2, Request::Merge(MergeRequest::Allow(key("m"), true))).await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 
 use super::three::{IDLE, TestNetwork};
 use crate::election_timer::QUIESCENT_MAX;
@@ -43,7 +43,7 @@ async fn thousands_of_idle_ranges_keep_their_leaders_and_their_followers_hiberna
     network.until("first elections", || network.led() == all as usize).await;
     let replicas = || {
         let stores = network.all().into_iter();
-        stores.flat_map(|(_, store)| (1..=all).map(move |range| store.replica(RangeId(range)).unwrap()))
+        stores.flat_map(|(_, store)| (1..=all).map(move |range| store.replica(GroupId(range)).unwrap()))
     };
     let followers_hibernate = || replicas().all(|r| r.is_leading() != r.group().is_hibernating());
     network.until("hibernation", followers_hibernate).await;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use base::version::Version;
-use base::{Key, NodeId, RangeId, Timestamp};
+use base::{GroupId, Key, NodeId, Timestamp};
 use proto::{KvError, Merge, MergeRequest, RangeDescriptor, Request, Response};
 use storage::keys::{self, RangeState};
 use storage::{Engine as _, Space, WriteBatch};
@@ -13,8 +13,8 @@ use super::split::{Cluster, NODES, split};
 use crate::planted::{Bug, Bugs};
 use crate::testing::{R1, commit, get};
 
-const R2: RangeId = RangeId(2);
-const R3: RangeId = RangeId(3);
+const R2: GroupId = GroupId(2);
+const R3: GroupId = GroupId(3);
 
 /// What a test has found to be wrong.
 type Checked = Result<(), String>;

@@ -1,6 +1,6 @@
 //! A voter of a new range has not applied the split, so it has no replica of that range.
 
-use base::RangeId;
+use base::GroupId;
 use proto::Response;
 
 use super::removal::{set_voters, until};
@@ -9,7 +9,7 @@ use crate::planted::Bugs;
 use crate::testing::{R1, commit, get};
 use crate::{Config, Store};
 
-const R2: RangeId = RangeId(2);
+const R2: GroupId = GroupId(2);
 
 /// Returns the leader of both ranges, a follower that gets no messages of the parent, and the other follower.
 async fn split_without_one(cluster: &Cluster) -> [Store; 3] {

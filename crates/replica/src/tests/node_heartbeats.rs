@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 
 use super::three::TestNetwork;
 use crate::node_heartbeat::{NodeHeartbeat, RangeHeartbeat, Verdict};
@@ -51,7 +51,7 @@ impl Cluster {
     async fn read_all(&self, ranges: u64) -> u64 {
         let mut served = 0;
         for (_, store) in self.network.all() {
-            for range in (1..=ranges).map(RangeId).filter(|range| store.is_leading(*range)) {
+            for range in (1..=ranges).map(GroupId).filter(|range| store.is_leading(*range)) {
                 served += u64::from(store.send(range, get("k")).await.is_ok());
             }
         }
@@ -135,7 +135,7 @@ async fn lp1_a_follower_promises_only_to_its_leader_and_with_its_whole_log() {
         RangeHeartbeat { term: right.term + 1, ..right },
         RangeHeartbeat { acknowledged: Some(last + 1), ..right },
         RangeHeartbeat { acknowledged: None, ..right },
-        RangeHeartbeat { range: RangeId(99), ..right },
+        RangeHeartbeat { range: GroupId(99), ..right },
     ] {
         assert_eq!(exception(leader, wrong), Some(Verdict::Refused), "{wrong:?}");
     }

@@ -120,13 +120,13 @@ async fn a_replica_that_lost_acknowledged_log_does_not_vote() {
 async fn a_node_on_an_old_disk_quarantines_all_replicas_with_other_voters() {
     let mut cluster = Cluster::start(Bugs::default()).await;
     cluster.send(R1, commit(&["a", "x"])).await;
-    cluster.send(R1, split("m", base::RangeId(2))).await;
+    cluster.send(R1, split("m", base::GroupId(2))).await;
     cluster.converge().await;
     let (leader, _) = cluster.send(R1, commit(&["b"])).await;
     let old = NODES.into_iter().find(|node| *node != leader).expect("another");
     let store = cluster.store(old);
     assert_eq!(store.quarantine_all().await, Ok(()));
-    let both = [R1, base::RangeId(2)];
+    let both = [R1, base::GroupId(2)];
     assert_eq!(store.quarantined(), both);
     let store = reopen(&mut cluster, old, |disks| *disks = disks.crashed(false)).await;
     assert_eq!(store.quarantined(), both);
@@ -153,7 +153,7 @@ async fn a_node_on_an_old_disk_gives_a_replaced_leader_no_quorum() {
     // The keys of the range become missing while the first message of the leader is handled.
     let span = Span::new(Key::from(&b"m"[..]), Key::from(&b"n"[..]));
     let neighbour =
-        RangeDescriptor { id: base::RangeId(9), span, replicas: Vec::new(), generation: 1, raft_group: None };
+        RangeDescriptor { id: base::GroupId(9), span, replicas: Vec::new(), generation: 1, raft_group: None };
     let delay = restored.delay_creation(R1, &neighbour).await;
     cluster.network.heal();
     cluster.network.cut(other);

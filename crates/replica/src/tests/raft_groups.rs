@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::version::Version;
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use proto::{
     KvError, LeaveRequest, LockOptions, LockRequest, LockStrength, LockWait, Merge, MergeRequest,
     RangeDescriptor, Request, Response,
@@ -18,10 +18,10 @@ use crate::planted::{Bug, Bugs};
 use crate::testing::{R1, commit, get, now};
 
 /// The ranges after the first one, by their first keys. Each has the row of that key.
-const G: RangeId = RangeId(2);
-const M: RangeId = RangeId(3);
-const P: RangeId = RangeId(4);
-const T: RangeId = RangeId(5);
+const G: GroupId = GroupId(2);
+const M: GroupId = GroupId(3);
+const P: GroupId = GroupId(4);
+const T: GroupId = GroupId(5);
 
 fn key(text: &str) -> Key {
     Key::from(text.as_bytes())
@@ -31,7 +31,7 @@ fn key(text: &str) -> Key {
 fn leave(spans: &str, child: u64) -> Request {
     let end = |letter: &str| if letter == "." { Key::MAX } else { key(letter) };
     let spans = spans.split(' ').map(|span| Span::new(key(&span[..1]), end(&span[1..]))).collect();
-    Request::Leave(LeaveRequest { spans, child: RangeId(child) })
+    Request::Leave(LeaveRequest { spans, child: GroupId(child) })
 }
 
 impl Cluster {
@@ -48,7 +48,7 @@ impl Cluster {
     }
 
     /// The nodes of their voters confirm it.
-    async fn join(&self, leader: NodeId, host: RangeId, guest: RangeId) {
+    async fn join(&self, leader: NodeId, host: GroupId, guest: GroupId) {
         let store = self.store(leader);
         store.wait_until_led(guest).await;
         let sides = (store.descriptor(host).unwrap(), store.descriptor(guest).unwrap());
@@ -73,7 +73,7 @@ impl Cluster {
     }
 
     /// Writes until the leader has given up the log for a follower that does not answer.
-    async fn outrun(&self, group: RangeId, prefix: &str) {
+    async fn outrun(&self, group: GroupId, prefix: &str) {
         for n in 0..200 {
             self.send(group, commit(&[&format!("{prefix}{n}")])).await;
         }
@@ -143,14 +143,14 @@ async fn a_guest_leaves_with_its_locks_and_reads_and_the_home_range_stays() {
     for (spans, child) in [("pt", 6), ("gn", 7), ("gm", 8)] {
         store.send(P, leave(spans, child)).await.unwrap();
     }
-    assert!(matches!(cluster.send(RangeId(8), write).await.1, Response::Committed(at) if at > read_ts));
-    for (group, row) in [(RangeId(8), "g"), (P, "t")] {
+    assert!(matches!(cluster.send(GroupId(8), write).await.1, Response::Committed(at) if at > read_ts));
+    for (group, row) in [(GroupId(8), "g"), (P, "t")] {
         assert!(matches!(store.send(group, lock(row)).await, Err(KvError::LockNotAvailable { .. })), "{row}");
     }
     // A split takes only the rest of its range.
-    cluster.send(P, split("r", RangeId(9))).await;
+    cluster.send(P, split("r", GroupId(9))).await;
     assert_eq!(cluster.ranges_on(leader), [(1, 1), (8, 8), (3, 3), (4, 4), (9, 9), (5, 4)]);
-    assert_eq!([8, 9].map(|id| store.is_mergeable(RangeId(id)).unwrap()), [true, false]);
+    assert_eq!([8, 9].map(|id| store.is_mergeable(GroupId(id)).unwrap()), [true, false]);
     cluster.network.shutdown().await;
 }
 
@@ -159,7 +159,7 @@ async fn a_guest_leaves_with_its_locks_and_reads_and_the_home_range_stays() {
 async fn the_same_part_of_several_ranges_leaves_with_one_entry() {
     for is_outrun in [false, true] {
         let (cluster, leader) = Cluster::with_five_ranges(Bugs::default(), SHORT_LOGS).await;
-        let (store, follower, child) = (cluster.store(leader), other_than(leader), RangeId(10));
+        let (store, follower, child) = (cluster.store(leader), other_than(leader), GroupId(10));
         cluster.join(leader, G, P).await;
         cluster.send(G, commit(&["h", "j", "q", "s"])).await;
         assert!(cluster.catches_up(follower, leader).await);
@@ -235,7 +235,7 @@ async fn a_snapshot_can_skip_a_join_and_a_leave() {
         cluster.outrun(G, "u").await;
         cluster.network.heal();
         cluster.send(G, commit(&["g"])).await;
-        cluster.send(RangeId(6), commit(&["m"])).await;
+        cluster.send(GroupId(6), commit(&["m"])).await;
         let has_caught_up = cluster.catches_up(follower, leader).await;
         assert!(!has_caught_up || cluster.ranges_on(follower) == [(1, 1), (2, 2), (6, 6), (4, 4), (5, 2)]);
         cluster.network.shutdown().await;
@@ -248,7 +248,7 @@ async fn a_snapshot_can_skip_a_join_and_a_leave() {
 #[tokio::test(start_paused = true)]
 async fn a_node_that_has_missed_a_join_and_a_leave_votes_in_the_child() {
     let (cluster, leader) = Cluster::with_five_ranges(Bugs::default(), SHORT_LOGS).await;
-    let (follower, child) = (other_than(leader), RangeId(10));
+    let (follower, child) = (other_than(leader), GroupId(10));
     cluster.join_without(leader, follower).await;
     // The follower has these keys in two replicas.
     cluster.send(G, leave("hi mn", child.0)).await;
@@ -287,7 +287,7 @@ async fn each_guest_adds_to_the_log_that_is_kept() {
     cluster.join(leader, G, P).await;
     cluster.log_bytes_kept = 100_000;
     cluster.crash(&NODES).await;
-    let keeps_more = async |group: RangeId, letter: &str| {
+    let keeps_more = async |group: GroupId, letter: &str| {
         let (mut leader, mut written) = (leader, 0);
         while written < 100 && cluster.store(leader).replica(group).unwrap().may_keep_log() {
             (leader, _) = cluster.send(group, commit(&[&letter.repeat(5_000)])).await;
@@ -315,8 +315,8 @@ async fn a_node_returns_to_two_groups_that_have_exchanged_guests() {
         }
         cluster.send(G, leave("pt", 6)).await;
         cluster.send(M, leave("t.", 7)).await;
-        cluster.join(leader, G, RangeId(7)).await;
-        cluster.join(leader, M, RangeId(6)).await;
+        cluster.join(leader, G, GroupId(7)).await;
+        cluster.join(leader, M, GroupId(6)).await;
         cluster.outrun(G, "u").await;
         cluster.outrun(M, "q").await;
         cluster.network.heal();

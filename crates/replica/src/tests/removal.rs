@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use proto::{KvError, Response};
 use storage::{Space, keys};
 
@@ -15,8 +15,8 @@ use crate::raft::Leadership;
 use crate::replica::Replica;
 use crate::testing::{Disks, R1, commit, get};
 
-const R2: RangeId = RangeId(2);
-const R3: RangeId = RangeId(3);
+const R2: GroupId = GroupId(2);
+const R3: GroupId = GroupId(3);
 pub(super) const NEW: NodeId = NodeId(4);
 
 /// A cluster of three nodes, and a fourth one without ranges.
@@ -31,30 +31,30 @@ async fn with_new(mut cluster: Cluster) -> Cluster {
 }
 
 /// Makes these nodes the voters of a range. Returns the store of the leader that did it.
-pub(super) async fn set_voters(cluster: &Cluster, range: RangeId, voters: &[NodeId]) -> Store {
+pub(super) async fn set_voters(cluster: &Cluster, group: GroupId, voters: &[NodeId]) -> Store {
     let voters: BTreeSet<NodeId> = voters.iter().copied().collect();
     for _ in 0..100 {
         for (_, store) in cluster.network.all() {
-            if store.change_voters(range, &voters).await.is_ok() {
+            if store.change_voters(group, &voters).await.is_ok() {
                 return store;
             }
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    panic!("the voters of {range} do not change");
+    panic!("the voters of {group} do not change");
 }
 
 /// Isolates a follower of the range and replaces it by the new node. Then reconnects the follower, and waits until it
 /// notices that it has no leader.
-async fn replace(cluster: &Cluster, range: RangeId) -> (NodeId, Vec<NodeId>, Store) {
-    let (leader, _) = cluster.send(range, commit(&["z"])).await;
+async fn replace(cluster: &Cluster, group: GroupId) -> (NodeId, Vec<NodeId>, Store) {
+    let (leader, _) = cluster.send(group, commit(&["z"])).await;
     let away = NODES.into_iter().find(|node| *node != leader).unwrap();
     let rest: Vec<NodeId> = NODES.into_iter().filter(|node| *node != away).chain([NEW]).collect();
     cluster.network.cut(away);
-    let leader = set_voters(cluster, range, &rest).await;
+    let leader = set_voters(cluster, group, &rest).await;
     cluster.network.heal();
     let store = cluster.store(away);
-    until("the replaced node has no leader", || store.leaderless().contains(&range)).await;
+    until("the replaced node has no leader", || store.leaderless().contains(&group)).await;
     (away, rest, leader)
 }
 
@@ -69,20 +69,20 @@ pub(super) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     panic!("{what}: never");
 }
 
-async fn remove(store: &Store, range: RangeId, leader: &Store) -> bool {
+async fn remove(store: &Store, group: GroupId, leader: &Store) -> bool {
     let node = store.node();
-    store.remove(range, async { leader.without(node, &[range]).await == [range] }).await.unwrap()
+    store.remove(group, async { leader.without(node, &[group]).await == [group] }).await.unwrap()
 }
 
 /// The number of log entries on a disk, and whether it has a vote.
-fn log_of(disks: &Disks, range: RangeId) -> (usize, bool) {
-    let (start, end) = keys::log_span(range);
+fn log_of(disks: &Disks, group: GroupId) -> (usize, bool) {
+    let (start, end) = keys::log_span(group);
     let all =
         disks.log.dump(Space::Log).into_iter().filter(|(key, _)| key[..] >= start[..] && key[..] < end[..]);
     let (entries, state): (Vec<_>, Vec<_>) = all.partition(|(key, _)| keys::decode_entry_key(key).is_ok());
     (
         entries.len(),
-        state.iter().any(|(key, _)| key[..] == keys::raft_state_key(range, keys::RaftState::Vote)[..]),
+        state.iter().any(|(key, _)| key[..] == keys::raft_state_key(group, keys::RaftState::Vote)[..]),
     )
 }
 
@@ -335,9 +335,9 @@ async fn a_replica_that_waits_for_its_first_snapshot_does_not_vote() {
 }
 
 /// Waits until the range is quiescent, and its followers know it. Returns the leader, a follower, and the other members.
-pub(super) async fn quiescent(cluster: &Cluster, range: RangeId) -> (Store, Store, Vec<NodeId>) {
-    let (leader, _) = cluster.send(range, commit(&["z"])).await;
-    let replica = cluster.store(leader).replica(range).unwrap();
+pub(super) async fn quiescent(cluster: &Cluster, group: GroupId) -> (Store, Store, Vec<NodeId>) {
+    let (leader, _) = cluster.send(group, commit(&["z"])).await;
+    let replica = cluster.store(leader).replica(group).unwrap();
     until("the range is quiescent", || replica.is_quiescent()).await;
     tokio::time::sleep(Duration::from_secs(5)).await;
     let follower = NODES.into_iter().find(|node| *node != leader).unwrap();

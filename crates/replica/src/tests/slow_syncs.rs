@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use tokio::time::{sleep, timeout};
 
 use super::split::{Cluster, NODES, split};
@@ -24,9 +24,9 @@ async fn start(sync: Duration) -> (Cluster, NodeId) {
 }
 
 /// The node that accepts a write, and its term.
-async fn write(cluster: &Cluster, range: RangeId) -> (NodeId, u64) {
-    let (node, _) = cluster.send(range, commit(&["x"])).await;
-    match cluster.store(node).replica(range).expect("a replica").group().leadership() {
+async fn write(cluster: &Cluster, group: GroupId) -> (NodeId, u64) {
+    let (node, _) = cluster.send(group, commit(&["x"])).await;
+    match cluster.store(node).replica(group).expect("a replica").group().leadership() {
         Leadership::Here(term) => (node, term),
         other => panic!("{other:?}"),
     }
@@ -48,8 +48,8 @@ async fn a_transfer_needs_one_election() {
 async fn the_child_of_a_split_needs_one_election() {
     for sync in SYNC_MS.map(Duration::from_millis) {
         let (cluster, leader) = start(sync).await;
-        cluster.send(R1, split("m", RangeId(2))).await;
-        assert_eq!(write(&cluster, RangeId(2)).await, (leader, 1), "{sync:?}");
+        cluster.send(R1, split("m", GroupId(2))).await;
+        assert_eq!(write(&cluster, GroupId(2)).await, (leader, 1), "{sync:?}");
         cluster.network.shutdown().await;
     }
 }
@@ -68,9 +68,9 @@ async fn the_loss_of_a_leader_needs_one_election() {
 /// Syncs that take longer than a follower waits for its leader.
 const CRAWLING_MS: [u64; 4] = [700, 1000, 2000, 4000];
 
-/// Waits until one of `nodes` leads `range`. Returns it and its term.
-async fn elected(cluster: &Cluster, range: RangeId, nodes: &[NodeId], sync: Duration) -> (NodeId, u64) {
-    let term = |node| Some(cluster.store(node).replica(range)?.incarnation()?.term());
+/// Waits until one of `nodes` leads `group`. Returns it and its term.
+async fn elected(cluster: &Cluster, group: GroupId, nodes: &[NodeId], sync: Duration) -> (NodeId, u64) {
+    let term = |node| Some(cluster.store(node).replica(group)?.incarnation()?.term());
     let waiting = async {
         loop {
             if let Some(leader) = nodes.iter().find_map(|node| Some((*node, term(*node)?))) {
@@ -149,9 +149,9 @@ async fn the_child_of_a_split_gets_a_leader_if_all_disks_crawl() {
     for sync in CRAWLING_MS.map(Duration::from_millis) {
         let (cluster, _) = start(Duration::ZERO).await;
         slow_down(&cluster, &NODES, sync);
-        cluster.send(R1, split("m", RangeId(2))).await;
-        let elected = elected(&cluster, RangeId(2), &NODES, sync).await;
-        assert_eq!(write(&cluster, RangeId(2)).await, elected, "{sync:?}");
+        cluster.send(R1, split("m", GroupId(2))).await;
+        let elected = elected(&cluster, GroupId(2), &NODES, sync).await;
+        assert_eq!(write(&cluster, GroupId(2)).await, elected, "{sync:?}");
         cluster.network.shutdown().await;
     }
 }

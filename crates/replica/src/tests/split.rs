@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::env::Blocking;
 use base::version::{ClusterVersion, Version};
-use base::{Key, NodeId, ProcessId, RangeId, Timestamp, TxnId};
+use base::{GroupId, Key, NodeId, ProcessId, Timestamp, TxnId};
 use futures::future::join_all;
 use proto::{
     KvError, LockOptions, LockRequest, LockStrength, LockWait, Request, Response, SplitRequest, TxnRef,
@@ -21,9 +21,9 @@ use crate::planted::{Bug, Bugs};
 use crate::replica::Status;
 use crate::testing::{self, Disks, MAX_OFFSET, R1, Setup, commit, get};
 
-const R2: RangeId = RangeId(2);
+const R2: GroupId = GroupId(2);
 
-pub(super) fn split(at: &str, child: RangeId) -> Request {
+pub(super) fn split(at: &str, child: GroupId) -> Request {
     Request::Split(SplitRequest { at: Key::from(at.as_bytes()), child })
 }
 
@@ -89,9 +89,9 @@ async fn many_ranges_are_recovered_after_a_crash() {
     store.send(R1, commit(&["k"])).await.unwrap();
     let key = |n: u64| format!("k/{n:03}");
     for n in (1..=60).rev() {
-        store.send(R1, split(&key(n), RangeId(n + 1))).await.unwrap();
+        store.send(R1, split(&key(n), GroupId(n + 1))).await.unwrap();
     }
-    let at = |n: u64| (RangeId(n + 1), key(n));
+    let at = |n: u64| (GroupId(n + 1), key(n));
     let writing = (1..=60).map(at).map(|(range, key)| {
         let store = store.clone();
         async move { store.send(range, commit(&[&key])).await }
@@ -112,7 +112,7 @@ async fn new_ranges_are_durable_soon_after_their_split() {
     let store = Setup { real: true, ..Setup::default() }.open(&disks).await;
     let durable = || crate::descriptors(&disks.crashed(false).data).unwrap().len();
     for (n, at) in (2..).zip(["x", "p", "g"]) {
-        store.send(R1, split(at, RangeId(n))).await.unwrap();
+        store.send(R1, split(at, GroupId(n))).await.unwrap();
         tokio::time::sleep(PERSIST_AFTER / 4).await;
     }
     assert_eq!(durable(), 1, "a flush for each split would cost too much");
@@ -165,10 +165,10 @@ impl Cluster {
     }
 
     /// Sends a request to the leader of a range. Retries until there is one.
-    pub(super) async fn send(&self, range: RangeId, request: Request) -> (NodeId, Response) {
+    pub(super) async fn send(&self, group: GroupId, request: Request) -> (NodeId, Response) {
         for _ in 0..400 {
             for (node, store) in self.network.all() {
-                match store.send(range, request.clone()).await {
+                match store.send(group, request.clone()).await {
                     Ok(answer) => return (node, answer),
                     Err(
                         KvError::NotLeader { .. }
@@ -181,7 +181,7 @@ impl Cluster {
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        panic!("{range} has no leader");
+        panic!("{group} has no leader");
     }
 
     pub(super) fn store(&self, node: NodeId) -> Store {
@@ -304,7 +304,7 @@ async fn is_soon_back(power_loss: PowerLoss) {
     for now in [PowerLoss::BeforeTheSplits, PowerLoss::AfterTheSplits] {
         if now == PowerLoss::AfterTheSplits {
             for n in 1..=SPLITS {
-                cluster.send(RangeId(n), split(&format!("k/{n:03}"), RangeId(n + 1))).await;
+                cluster.send(GroupId(n), split(&format!("k/{n:03}"), GroupId(n + 1))).await;
             }
             tokio::time::sleep(Duration::from_secs(30)).await;
         }
@@ -351,8 +351,8 @@ async fn a_replica_whose_snapshot_skipped_a_split_gets_the_child_as_well() {
     cluster.network.forget(away);
     cluster.disks[at] = cluster.disks[at].crashed(true);
     cluster.send(R1, split("m", R2)).await;
-    cluster.send(R1, split("f", RangeId(3))).await;
-    for (range, key) in [(R1, "a"), (RangeId(3), "g"), (R2, "y")] {
+    cluster.send(R1, split("f", GroupId(3))).await;
+    for (range, key) in [(R1, "a"), (GroupId(3), "g"), (R2, "y")] {
         cluster.send(range, commit(&[key])).await;
     }
     for (_, store) in cluster.network.all() {
@@ -370,7 +370,7 @@ async fn a_replica_whose_snapshot_skipped_a_split_gets_the_child_as_well() {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(cluster.store(away).descriptors().unwrap(), ranges);
-    for (range, key) in [(R1, "b"), (RangeId(3), "h"), (R2, "z")] {
+    for (range, key) in [(R1, "b"), (GroupId(3), "h"), (R2, "z")] {
         cluster.send(range, commit(&[key])).await;
     }
     cluster.converge().await;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, Response};
 
@@ -25,7 +25,7 @@ struct Net {
     stores: Vec<(NodeId, Store)>,
     cut: BTreeSet<NodeId>,
     /// All messages from and to one node's replica of one range are lost.
-    blocked: Option<(NodeId, RangeId)>,
+    blocked: Option<(NodeId, GroupId)>,
     /// All requests to this node are lost. It still receives replies.
     no_requests: Option<NodeId>,
     /// The delay of each message, in addition to a millisecond.
@@ -41,7 +41,7 @@ struct Net {
     /// Whether all snapshots are lost.
     no_snapshots: bool,
     /// The pre-vote requests in flight, by candidate and range, and the greatest number of them from one node.
-    standing: BTreeSet<(NodeId, RangeId)>,
+    standing: BTreeSet<(NodeId, GroupId)>,
     standing_max: usize,
 }
 
@@ -55,7 +55,7 @@ impl Transport for From {
         Some((self.network.0.lock().delay + Duration::from_millis(1)) * 2)
     }
 
-    fn tell_committed(&self, to: NodeId, notices: Vec<(RangeId, Message)>) {
+    fn tell_committed(&self, to: NodeId, notices: Vec<(GroupId, Message)>) {
         for (range, notice) in notices {
             tokio::spawn(self.call(to, range, notice, Duration::from_secs(1)));
         }
@@ -64,12 +64,12 @@ impl Transport for From {
     fn call(
         &self,
         to: NodeId,
-        range: RangeId,
+        group: GroupId,
         message: Message,
         within: Duration,
     ) -> BoxFuture<'static, Result<Reply, TransportError>> {
         let (from, network) = (self.node, self.network.clone());
-        let standing = message.pre_vote_for().map(|_| network.stands(from, range));
+        let standing = message.pre_vote_for().map(|_| network.stands(from, group));
         Box::pin(async move {
             let _standing = standing;
             let lost = |why: &str| TransportError { node: to, why: why.to_owned() };
@@ -88,7 +88,7 @@ impl Transport for From {
                 }
                 (net.blocked, net.delay + Duration::from_millis(1))
             };
-            if blocked.is_some_and(|(node, of)| of == range && (node == from || node == to)) {
+            if blocked.is_some_and(|(node, of)| of == group && (node == from || node == to)) {
                 return Err(lost("blocked"));
             }
             let store = network.reach(from, to).ok_or_else(|| lost("unreachable"))?;
@@ -97,7 +97,7 @@ impl Transport for From {
             let message = Message::decode(&encoded).expect("a message can be decoded");
             let there_and_back = async {
                 tokio::time::sleep(delay).await;
-                let reply = store.receive(range, message).await;
+                let reply = store.receive(group, message).await;
                 tokio::time::sleep(delay).await;
                 reply
             };
@@ -142,7 +142,7 @@ impl Transport for From {
 }
 
 /// A node asks for votes until this is dropped.
-struct Standing(TestNetwork, NodeId, RangeId);
+struct Standing(TestNetwork, NodeId, GroupId);
 
 impl Drop for Standing {
     fn drop(&mut self) {
@@ -151,12 +151,12 @@ impl Drop for Standing {
 }
 
 impl TestNetwork {
-    fn stands(&self, node: NodeId, range: RangeId) -> Standing {
+    fn stands(&self, node: NodeId, group: GroupId) -> Standing {
         let net = &mut *self.0.lock();
-        net.standing.insert((node, range));
+        net.standing.insert((node, group));
         let now = net.standing.iter().filter(|(candidate, _)| *candidate == node).count();
         net.standing_max = net.standing_max.max(now);
-        Standing(self.clone(), node, range)
+        Standing(self.clone(), node, group)
     }
 
     /// The greatest number of ranges for which one node stood for election at once, since the last call.
@@ -223,8 +223,8 @@ impl TestNetwork {
         net.no_requests = None;
     }
 
-    pub(super) fn block_range(&self, node: NodeId, range: RangeId) {
-        self.0.lock().blocked = Some((node, range));
+    pub(super) fn block_range(&self, node: NodeId, group: GroupId) {
+        self.0.lock().blocked = Some((node, group));
     }
 
     pub(super) fn unblock_range(&self) {
@@ -531,7 +531,7 @@ async fn a_waiting_request_fails_when_the_quorum_is_lost() {
 
 #[tokio::test(start_paused = true)]
 async fn an_error_names_the_range_without_a_leaseholder() {
-    const R2: RangeId = RangeId(2);
+    const R2: GroupId = GroupId(2);
     let network = TestNetwork::default();
     network.block_range(NodeId(1), R2);
     for node in 1..=3 {

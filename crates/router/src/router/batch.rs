@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use base::read_sources::ReadSources;
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use bytes::Bytes;
 use futures::future::join_all;
 use proto::replica_leases::is_global;
@@ -54,7 +54,7 @@ struct Answers {
     values: Vec<BatchAnswer<Option<Bytes>>>,
     /// In the order of the spans, and in scan order within each.
     pieces: Vec<Piece>,
-    rows: Vec<(RangeId, Key, Option<Bytes>)>,
+    rows: Vec<(GroupId, Key, Option<Bytes>)>,
     is_far: bool,
 }
 
@@ -146,7 +146,7 @@ impl Router {
     async fn call(
         &self,
         node: NodeId,
-        requests: Vec<(RangeId, BatchRequest)>,
+        requests: Vec<(GroupId, BatchRequest)>,
     ) -> Vec<Result<BatchResponse, KvError>> {
         if node != self.0.here && !self.0.view.is_live(node) {
             return Vec::new();
@@ -165,28 +165,28 @@ impl Router {
         response: Option<Result<BatchResponse, KvError>>,
         answers: &mut Answers,
     ) -> Option<Part> {
-        let range = part.range.id;
+        let group = part.range.id;
         match response {
             Some(Ok(BatchResponse { values, pages, rows, .. })) => {
                 if !batch.read.stale_ok && part.holder != Some(node) {
-                    self.0.cache.set_leaseholder(range, Some(node));
+                    self.0.cache.set_leaseholder(group, Some(node));
                 }
-                let note = |key: &Key, range| ReadSources::note(key, batch.read.read_ts, range, node);
+                let note = |key: &Key, group| ReadSources::note(key, batch.read.read_ts, group, node);
                 for (position, value) in part.keys.iter().zip(values) {
-                    note(&batch.keys[*position], range);
+                    note(&batch.keys[*position], group);
                     answers.values[*position] = value;
                 }
                 for (position, page) in part.pieces.iter().zip(pages) {
-                    note(&answers.pieces[*position].span.start, range);
+                    note(&answers.pieces[*position].span.start, group);
                     answers.pieces[*position].answer = page;
                 }
-                rows.iter().for_each(|(range, key, _)| note(key, *range));
+                rows.iter().for_each(|(group, key, _)| note(key, *group));
                 answers.rows.extend(rows);
                 answers.is_far |= node != self.0.here;
                 return None;
             }
             Some(Err(KvError::NotLeader { hint, .. })) => {
-                self.0.cache.set_leaseholder(range, hint);
+                self.0.cache.set_leaseholder(group, hint);
                 if hint.is_some() {
                     return Some(Part { hint, ..part });
                 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use base::trace::{self, Kind, Recording, SpanGuard, SpanRecord};
-use base::{Key, NodeId, RangeId, Timestamp};
+use base::{GroupId, Key, NodeId, Timestamp};
 use futures::future::join_all;
 use proto::{
     BatchAnswer, BatchPage, BatchRequest, BatchResponse, KvError, Reading, Request, Response, ScanRows,
@@ -18,7 +18,7 @@ use super::calls::Call;
 use super::peers::Peers;
 
 /// A batch for each of some ranges.
-pub type Batches = Vec<(RangeId, BatchRequest)>;
+pub type Batches = Vec<(GroupId, BatchRequest)>;
 type Answer = Result<BatchResponse, KvError>;
 
 /// Sends batches to replicas of this node.
@@ -45,14 +45,14 @@ pub(super) async fn call(peers: &Peers, node: NodeId, batches: Batches) -> Vec<A
     answers
 }
 
-fn name(span: &SpanGuard, batches: &[(RangeId, BatchRequest)], node: NodeId) {
+fn name(span: &SpanGuard, batches: &[(GroupId, BatchRequest)], node: NodeId) {
     if let Some((range, _)) = batches.first() {
         span.set_request("Batch", *range, node);
     }
 }
 
-async fn read(store: &Store, gateway: NodeId, range: RangeId, batch: BatchRequest) -> Answer {
-    match store.send_from(gateway, range, Request::Batch(batch)).await? {
+async fn read(store: &Store, gateway: NodeId, group: GroupId, batch: BatchRequest) -> Answer {
+    match store.send_from(gateway, group, Request::Batch(batch)).await? {
         Response::Batch(response) => Ok(response),
         _ => Err(KvError::Corrupt("unexpected response to a batch".into())),
     }
@@ -88,14 +88,14 @@ impl BatchService {
         (answers, recording.map(|recording| recording.finish().spans).unwrap_or_default())
     }
 
-    async fn read_with_rows(&self, gateway: NodeId, range: RangeId, batch: BatchRequest) -> Answer {
+    async fn read_with_rows(&self, gateway: NodeId, group: GroupId, batch: BatchRequest) -> Answer {
         let tables: Vec<_> = batch
             .scans
             .iter()
             .flat_map(|scan| std::iter::repeat_n(scan.table.clone(), scan.spans.len()))
             .collect();
         let limits = BatchRequest { keys: Vec::new(), scans: Vec::new(), read: batch.read.clone(), ..batch };
-        let mut response = read(&self.store, gateway, range, batch).await?;
+        let mut response = read(&self.store, gateway, group, batch).await?;
         let mut keys = Vec::new();
         for pair in tables.iter().zip(&response.pages) {
             if let (Some(table), BatchAnswer::Clean(BatchPage { rows: ScanRows::Program(entries), .. })) =
@@ -107,17 +107,17 @@ impl BatchService {
         let led = self.led_here(keys);
         let bytes_max = limits.bytes_max / led.len().max(1) as u64;
         let mut reads = Vec::with_capacity(led.len());
-        for (range, keys) in &led {
+        for (group, keys) in &led {
             let rows = BatchRequest { keys: keys.clone(), bytes_max, ..limits.clone() };
-            reads.push(read(&self.store, gateway, *range, rows));
+            reads.push(read(&self.store, gateway, *group, rows));
         }
         let answers = join_all(reads).await;
-        for ((range, keys), answer) in led.into_iter().zip(answers) {
+        for ((group, keys), answer) in led.into_iter().zip(answers) {
             // After an error the gateway reads these rows itself.
             let Ok(found) = answer else { continue };
             for (key, value) in keys.into_iter().zip(found.values) {
                 if let BatchAnswer::Clean(value) = value {
-                    response.rows.push((range, key, value));
+                    response.rows.push((group, key, value));
                 }
             }
         }
@@ -125,8 +125,8 @@ impl BatchService {
     }
 
     /// Those of the keys whose ranges this node leads, by range.
-    fn led_here(&self, keys: Vec<Key>) -> BTreeMap<RangeId, Vec<Key>> {
-        let mut led: BTreeMap<RangeId, Vec<Key>> = BTreeMap::new();
+    fn led_here(&self, keys: Vec<Key>) -> BTreeMap<GroupId, Vec<Key>> {
+        let mut led: BTreeMap<GroupId, Vec<Key>> = BTreeMap::new();
         for (key, range) in keys.iter().zip(self.store.ranges_of_keys(&keys)) {
             if let Some(range) = range {
                 led.entry(range).or_default().push(key.clone());

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use base::trace::{self, Kind, SpanRecord};
 use base::version::Version;
-use base::{NodeId, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, NodeId, Span, Timestamp, TxnId};
 use parking_lot::Mutex;
 use proto::{BoxFuture, Intent, KvError, RecordRequest, Request, Response, Staged, TxnRecord};
 use rpc::CallError;
@@ -145,7 +145,7 @@ impl Bundler {
         &self,
         sender: &dyn BundleSender,
         node: NodeId,
-        range: RangeId,
+        range: GroupId,
         request: &Request,
     ) -> Option<Answer> {
         let (group, bytes) = classify(request)?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use base::version::Version;
-use base::{NodeId, RangeId, Timestamp};
+use base::{GroupId, NodeId, Timestamp};
 use bytes::Bytes;
 use parking_lot::RwLock;
 use proto::wire::message::decode;
@@ -105,25 +105,25 @@ impl Handlers {
     }
 
     /// The answer of a replica.
-    pub(super) async fn serve(&self, from: NodeId, range: RangeId, request: Request) -> RangeAnswer {
+    pub(super) async fn serve(&self, from: NodeId, group: GroupId, request: Request) -> RangeAnswer {
         self.admission.note_work();
-        self.store().send_from(from, range, request).await.map(|response| self.as_sent(response))
+        self.store().send_from(from, group, request).await.map(|response| self.as_sent(response))
     }
 
     pub(super) async fn serve_traced(
         &self,
         from: NodeId,
-        range: RangeId,
+        group: GroupId,
         request: Request,
     ) -> Traced<RangeAnswer> {
-        let (answer, spans) = traced_requests::answer(self.store(), from, range, request).await;
+        let (answer, spans) = traced_requests::answer(self.store(), from, group, request).await;
         (answer.map(|response| self.as_sent(response)), spans)
     }
 
     pub(super) async fn serve_guarded(
         &self,
         from: NodeId,
-        range: RangeId,
+        group: GroupId,
         mut request: Request,
         guards: Vec<Guard>,
         is_traced: bool,
@@ -132,8 +132,8 @@ impl Handlers {
             *there = Some(guards);
         }
         match is_traced {
-            true => Box::pin(self.serve_traced(from, range, request)).await.encoded(),
-            false => self.serve(from, range, request).await.encoded(),
+            true => Box::pin(self.serve_traced(from, group, request)).await.encoded(),
+            false => self.serve(from, group, request).await.encoded(),
         }
     }
 
@@ -142,11 +142,11 @@ impl Handlers {
         if counts { response.with_statistics() } else { response }
     }
 
-    pub(super) async fn receive_raft(&self, from: NodeId, range: RangeId, message: &[u8]) -> Option<Bytes> {
+    pub(super) async fn receive_raft(&self, from: NodeId, group: GroupId, message: &[u8]) -> Option<Bytes> {
         let message = Message::decode(message)
-            .inspect_err(|error| tracing::warn!(%range, %error, "cannot decode a Raft message"))
+            .inspect_err(|error| tracing::warn!(range = %group, %error, "cannot decode a Raft message"))
             .ok()?;
-        let reply = self.store().receive(range, message).await?;
+        let reply = self.store().receive(group, message).await?;
         let reply = reply.for_receiver(|version| self.peers().network().understands(from, version))?;
         Some(reply.encode().into())
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base::trace::SpanRecord;
 use base::version::Version;
-use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp};
+use base::{GroupId, Key, NodeId, ProcessId, Span, Timestamp};
 use bytes::Bytes;
 use placement_planner::Locality;
 use placement_planner::plan::Move;
@@ -60,10 +60,10 @@ calls! {
 
     /// Sends a request to a replica of the node. `begun` comes only from readers whose snapshot can no longer move: it
     /// is a time that the clock of the called node showed after the reader's transaction had begun.
-    Range range { range: RangeId, request: Request, begun: Option<Timestamp> } -> RangeAnswer, (V4, Purpose::Range)
+    Range range { range: GroupId, request: Request, begun: Option<Timestamp> } -> RangeAnswer, (V4, Purpose::Range)
         => node.serve(from, range, node.with_begun(request, begun)).await;
     /// A message of another replica of the range. The answer is `None` if the node has none.
-    Raft raft { range: RangeId, message: Bytes } -> Option<Bytes>, (V4, Purpose::RaftOther)
+    Raft raft { range: GroupId, message: Bytes } -> Option<Bytes>, (V4, Purpose::RaftOther)
         => node.receive_raft(from, range, &message).await;
     /// Sends an encoded call on to a third node, which the sender cannot reach.
     Relay relay { to: NodeId, message: Bytes } -> Relayed, (V4, Purpose::Relay) => node.peers().relay(to, &message).await;
@@ -94,10 +94,10 @@ calls! {
     GiveBack give_back(process: ProcessId, key: Key) -> Option<Timestamp>, (V4, Purpose::ReadLease)
         => node.txns.return_local_lease(process, &key).await;
     /// Those of these ranges that the node leads and in which the given node has no replica any more.
-    Without without(other: NodeId, ranges: Vec<RangeId>) -> Vec<RangeId>, (V4, Purpose::Placement)
+    Without without(other: NodeId, ranges: Vec<GroupId>) -> Vec<GroupId>, (V4, Purpose::Placement)
         => node.store().without(other, &ranges).await;
     /// Those of these ranges that the node leads and in which the given node has no vote.
-    WithoutVoteOf without_vote_of(other: NodeId, ranges: Vec<RangeId>) -> Vec<RangeId>, (V5, Purpose::Placement)
+    WithoutVoteOf without_vote_of(other: NodeId, ranges: Vec<GroupId>) -> Vec<GroupId>, (V5, Purpose::Placement)
         => node.store().without_vote_of(other, &ranges).await;
     /// The ranges that the node leads. The caller is the planner, and tells what it knows.
     Placement placement(summary: Summary) -> NodeReport, (V5, Purpose::Placement)
@@ -106,7 +106,7 @@ calls! {
     /// complete, or says why it has failed.
     Move carry_out(step: Move) -> Result<(), String>, (V5, Purpose::Placement) => Mover::new(&node.ranges).execute(&step).await;
     /// The load of the ranges that the node leads.
-    Loads loads -> Vec<(RangeId, RangeLoad)>, (V5, Purpose::Status) => node.store().loads();
+    Loads loads -> Vec<(GroupId, RangeLoad)>, (V5, Purpose::Status) => node.store().loads();
     /// The last changes of ranges that the node decided on.
     RangeLog range_log -> Vec<RangeEvent>, (V5, Purpose::Status) => node.ranges.overview.log().events();
     /// Whether the node can apply this merge. The flag asks whether the right range is frozen there too.
@@ -120,7 +120,7 @@ calls! {
     Inspect inspect(question: Inspection) -> Encoded, (question.about(), Purpose::Status)
         => question.answer(&Inspected { sql: &*node.sql()?, ranges: &node.ranges, waits: &node.waits }).await?;
     /// [`Call::Range`] for a statement that is recorded.
-    TracedRange traced_range { range: RangeId, request: Request, begun: Option<Timestamp> }
+    TracedRange traced_range { range: GroupId, request: Request, begun: Option<Timestamp> }
         -> Traced<RangeAnswer>, (V5, Purpose::Range)
         => Box::pin(node.serve_traced(from, range, node.with_begun(request, begun))).await;
     /// The followers of the ranges that the node leads. They have this long to catch up.
@@ -141,7 +141,7 @@ calls! {
     AwaitEnd await_end(txn: TxnRef, bound: Duration) -> bool, (V6, Purpose::TxnStatus)
         => node.txns.local_end(&txn, bound).await;
     /// As [`Call::Range`] or [`Call::TracedRange`], for a request with [guards](proto::Validation::guards).
-    Guarded guarded { range: RangeId, request: Request, guards: Vec<Guard>, is_traced: bool } -> Encoded, (V6, Purpose::Range)
+    Guarded guarded { range: GroupId, request: Request, guards: Vec<Guard>, is_traced: bool } -> Encoded, (V6, Purpose::Range)
         => node.serve_guarded(from, range, request, guards, is_traced).await;
     /// Closes, opens or lists the gates of table locks.
     TableLocks table_locks(message: table_locks::Message) -> table_locks::Answer, (V6, Purpose::TableLock)
@@ -196,7 +196,7 @@ calls! {
     Bundle bundle(bundle: Bundle) -> Vec<Option<Traced<RangeAnswer>>>, (V7, Purpose::Range)
         => Box::pin(bundles::answer(node.store(), from, bundle)).await;
     /// Appends without entries, which tell the node how far the logs of these ranges are committed.
-    Committed committed(notices: Vec<(RangeId, Bytes)>) -> (), (V7, Purpose::RaftAppend)
+    Committed committed(notices: Vec<(GroupId, Bytes)>) -> (), (V7, Purpose::RaftAppend)
         => Box::pin(commit_notices::receive(node.store(), notices)).await;
     /// Renews the leases of the ranges that the sender leads and the node follows.
     NodeHeartbeat node_heartbeat(heartbeat: NodeHeartbeat) -> NodeHeartbeatReply, (V7, Purpose::RaftHeartbeat)
@@ -208,15 +208,15 @@ calls! {
             survey::answer(&node.ranges, summary, || survey::report(&node.ranges, since, commits))?
         };
     /// Recent requests to a range that the node leads. None if it is not to be split for its CPU time.
-    KeySamples key_samples(range: RangeId) -> Vec<KeySample>, (V7, Purpose::Placement)
+    KeySamples key_samples(range: GroupId) -> Vec<KeySample>, (V7, Purpose::Placement)
         => survey::key_samples(&node.ranges, range);
     /// What these ranges cost. The called node is the planner.
-    RangeCosts range_costs(ranges: Vec<RangeId>) -> RangeCosts, (V7, Purpose::Status) => node.ranges.overview.costs(&ranges);
+    RangeCosts range_costs(ranges: Vec<GroupId>) -> RangeCosts, (V7, Purpose::Status) => node.ranges.overview.costs(&ranges);
     /// The terms of the node's replicas and the reports of its idle ranges, as far as they have changed.
     RollCall roll_call(call: proto::RollCall) -> Option<RosterPage>, (V7, Purpose::RollCall)
         => txn::Peers::roll_call(&*node.txns, node.store().node(), call).await;
     /// Replica leases for the node's replicas of ranges that the sender leads.
-    ReplicaLeases replica_leases(grants: LeaseGrants) -> Vec<(RangeId, LeaseAnswer)>, (V7, Purpose::ReplicaLease)
+    ReplicaLeases replica_leases(grants: LeaseGrants) -> Vec<(GroupId, LeaseAnswer)>, (V7, Purpose::ReplicaLease)
         => node.store().accept_leases(grants);
     /// The newest timestamp at which the node can read all of these spans without a leaseholder.
     ClosedOver closed_over(spans: Vec<Span>) -> Option<Timestamp>, (V7, Purpose::ClosedTimestamp)
@@ -225,7 +225,7 @@ calls! {
     RefreshZones refresh_zones -> bool, (V7, Purpose::Placement)
         => node.ranges.overview.refresh_zones(node.peers().network()).await.is_ok();
     /// Brings a range that the node leads a step closer to its zone.
-    Settle settle(range: RangeId) -> Result<settle::Step, String>, (V7, Purpose::Placement) => Mover::new(&node.ranges).settle(range).await;
+    Settle settle(range: GroupId) -> Result<settle::Step, String>, (V7, Purpose::Placement) => Mover::new(&node.ranges).settle(range).await;
     /// The round trips from the node to the other regions.
     Distances distances -> Distances, (V7, Purpose::Status) => regions::distances(node.peers().network());
     /// [`Call::ReadyToMerge`] for a join of two Raft groups.
@@ -251,27 +251,27 @@ impl Call {
         self.about().0
     }
 
-    /// The call for a request to a range.
+    /// The call for a request to a Raft group.
     pub(crate) fn request(
-        range: RangeId,
+        group: GroupId,
         mut request: Request,
         begun: Option<Timestamp>,
     ) -> Ask<RangeAnswer> {
         match request.guards_mut().and_then(Option::take) {
-            Some(guards) => Ask::declared(Call::Guarded { range, request, guards, is_traced: false }),
-            None => Call::range(range, request, begun),
+            Some(guards) => Ask::declared(Call::Guarded { range: group, request, guards, is_traced: false }),
+            None => Call::range(group, request, begun),
         }
     }
 
     /// [`Call::request`] for a statement that is recorded.
     pub(crate) fn traced_request(
-        range: RangeId,
+        group: GroupId,
         mut request: Request,
         begun: Option<Timestamp>,
     ) -> Ask<Traced<RangeAnswer>> {
         match request.guards_mut().and_then(Option::take) {
-            Some(guards) => Ask::declared(Call::Guarded { range, request, guards, is_traced: true }),
-            None => Call::traced_range(range, request, begun),
+            Some(guards) => Ask::declared(Call::Guarded { range: group, request, guards, is_traced: true }),
+            None => Call::traced_range(group, request, begun),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use bytes::Bytes;
 use replica::{Message, Store};
 
@@ -13,13 +13,13 @@ use super::peers::Peers;
 const RECEIVE_WITHIN: Duration = Duration::from_secs(10);
 
 /// Sends notices in the frame of the appends that wait for this node, or in a new one.
-pub fn send(peers: &Peers, to: NodeId, notices: Vec<(RangeId, Message)>) {
+pub fn send(peers: &Peers, to: NodeId, notices: Vec<(GroupId, Message)>) {
     let encoded = notices.into_iter().map(|(range, notice)| (range, Bytes::from(notice.encode())));
     peers.post(to, &Call::committed(encoded.collect()));
 }
 
 /// Hands all notices to their replicas at once.
-pub async fn receive(store: &Store, notices: Vec<(RangeId, Bytes)>) {
+pub async fn receive(store: &Store, notices: Vec<(GroupId, Bytes)>) {
     let mut receiving = Vec::with_capacity(notices.len());
     for (range, notice) in notices {
         match Message::decode(&notice) {

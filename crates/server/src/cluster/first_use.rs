@@ -59,7 +59,7 @@ fn has_keys(engine: &dyn Engine, space: Space, from: Vec<u8>) -> Result<bool, Er
 mod tests {
     use std::sync::Arc;
 
-    use base::{NodeId, RangeId, Span};
+    use base::{GroupId, NodeId, Span};
     use proto::{RangeDescriptor, ReplicaDescriptor};
     use storage::MemEngine;
 
@@ -84,7 +84,7 @@ mod tests {
         let first = || {
             let replicas = vec![ReplicaDescriptor { node: NodeId(1), voter: true }];
             vec![RangeDescriptor {
-                id: RangeId(1),
+                id: GroupId(1),
                 span: Span::all(),
                 replicas,
                 generation: 1,
@@ -107,7 +107,7 @@ mod tests {
     async fn engines_that_may_hold_data_are_refused_and_not_changed() {
         for (space, key) in [
             (Space::Log, node_state_key(NodeState::Starts)),
-            (Space::Log, storage::keys::entry_key(RangeId(1), 3)),
+            (Space::Log, storage::keys::entry_key(GroupId(1), 3)),
             (Space::Mvcc, storage::keys::intent_key(b"k")),
         ] {
             let (env, engines) = engines();

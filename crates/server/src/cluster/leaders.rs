@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::{NodeId, RangeId, Span};
+use base::{GroupId, NodeId, Span};
 use proto::{ClusterView as _, RangeDescriptor, RangeMode, RangeStatus, SpanSet};
 use replica::{Followers, Store};
 use rpc::CallError;
@@ -45,8 +45,8 @@ impl Leaders {
 
     /// Divides `leaderless`: the replicas whose own leader has answered, but not for all of their keys, as after a split;
     /// and all keys of the others.
-    pub(crate) fn outdated_and_unled(&self) -> (BTreeSet<RangeId>, SpanSet) {
-        let answered: BTreeSet<RangeId> = self.led.iter().map(|range| range.descriptor.id).collect();
+    pub(crate) fn outdated_and_unled(&self) -> (BTreeSet<GroupId>, SpanSet) {
+        let answered: BTreeSet<GroupId> = self.led.iter().map(|range| range.descriptor.id).collect();
         let (outdated, unled): (Vec<_>, Vec<_>) =
             self.leaderless.iter().partition(|range| answered.contains(&range.id));
         let unled_keys = unled.into_iter().flat_map(RangeDescriptor::spans).cloned().collect();
@@ -93,7 +93,7 @@ mod tests {
 
     fn descriptor(id: u64, start: u8, end: u8) -> RangeDescriptor {
         let span = Span::new(Key::from(vec![start]), Key::from(vec![end]));
-        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1, raft_group: None }
+        RangeDescriptor { id: GroupId(id), span, replicas: Vec::new(), generation: 1, raft_group: None }
     }
 
     #[test]
@@ -123,7 +123,7 @@ mod tests {
         let behind = |mode, voters: u64, down: u64| {
             let replicas = (1..=voters).map(|n| ReplicaDescriptor { node: NodeId(n), voter: true }).collect();
             let range = RangeDescriptor {
-                id: RangeId(1),
+                id: GroupId(1),
                 span: Span::all(),
                 replicas,
                 generation: 1,

@@ -1,7 +1,7 @@
 //! [`Measurement`]: questions to other nodes about sizes, counters and locks, for the views of statistics.
 
 use base::version::Version;
-use base::{RangeId, Span, Timestamp};
+use base::{GroupId, RangeId, Span, Timestamp};
 use exec::counters::{CounterFilter, NodeCounters};
 use exec::locks::NodeLocks;
 use exec::plan_pins::OutlineAnswer;
@@ -18,7 +18,7 @@ calls! {
     pub enum Measurement: Version, sent as Call = Call::Measure, answered with (node: &Handlers);
 
     /// The sizes of spans of ranges before compression. `None` for a range that the node cannot measure.
-    Sizes sizes(parts: Vec<(RangeId, Vec<Span>)>) -> Vec<Option<Vec<u64>>>, V6
+    Sizes sizes(parts: Vec<(GroupId, Vec<Span>)>) -> Vec<Option<Vec<u64>>>, V6
         => sizes::measure_here(node.store(), parts).await;
     /// The bytes that are in no file yet, for the ranges that the node leads.
     Unflushed unflushed -> Vec<(RangeId, u64)>, V6 => node.store().unflushed_sizes().await;

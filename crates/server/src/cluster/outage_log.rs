@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use replica::Store;
 use tokio_util::sync::CancellationToken;
 
@@ -116,7 +116,7 @@ fn lost_nodes(peers: &Peers, expected: &BTreeSet<NodeId>, lost: &BTreeSet<NodeId
 }
 
 /// The ranges with a replica here that have no quorum without the lost nodes.
-fn without_quorum(store: &Store, lost: &BTreeSet<NodeId>) -> Vec<RangeId> {
+fn without_quorum(store: &Store, lost: &BTreeSet<NodeId>) -> Vec<GroupId> {
     let all = store.all_voters().into_iter();
     all.filter(|(_, voters)| !voters.has_quorum(|node| !lost.contains(&node)))
         .map(|(range, _)| range)

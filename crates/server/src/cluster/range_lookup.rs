@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use base::version::Version;
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use proto::{BoxFuture, KvError, RangeDescriptor};
@@ -31,7 +31,7 @@ pub enum Lookup {
     /// The range of this key, and its neighbours.
     Around(Key),
     /// These ranges, and those that have these keys.
-    Listed(BTreeSet<RangeId>, Vec<Key>),
+    Listed(BTreeSet<GroupId>, Vec<Key>),
 }
 
 /// The answer to a [`Lookup`].
@@ -40,7 +40,7 @@ pub struct LookupAnswer {
     /// The descriptors, as the node has applied them.
     pub ranges: Vec<RangeDescriptor>,
     /// Those of the ranges that it leads.
-    led: Vec<RangeId>,
+    led: Vec<GroupId>,
 }
 
 impl Lookup {
@@ -101,7 +101,7 @@ impl RangeLookup {
             let found = self.search(&seek, likely).await;
             let Some(range) = found.iter().find_map(|range| seek.in_group_of(range)) else {
                 return Err(KvError::Unavailable {
-                    range: RangeId(0),
+                    range: GroupId(0),
                     why: "no range is known for a key".into(),
                 });
             };
@@ -192,7 +192,7 @@ mod tests {
     fn lookups_keep_their_bytes() {
         let key = Key::from(vec![9_u8]);
         assert_eq!(encode(&Lookup::Around(key.clone())), [0, 1, 9]);
-        assert_eq!(encode(&Lookup::Listed(BTreeSet::from([RangeId(5)]), vec![key])), [1, 1, 5, 1, 1, 9]);
-        assert_eq!(encode(&LookupAnswer { ranges: Vec::new(), led: vec![RangeId(5)] }), [0, 1, 5]);
+        assert_eq!(encode(&Lookup::Listed(BTreeSet::from([GroupId(5)]), vec![key])), [1, 1, 5, 1, 1, 9]);
+        assert_eq!(encode(&LookupAnswer { ranges: Vec::new(), led: vec![GroupId(5)] }), [0, 1, 5]);
     }
 }

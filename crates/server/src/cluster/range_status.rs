@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use catalog::zone::Zone;
 use placement_planner::{Locality, fit};
 use proto::{ClusterView, KvError, RangeDescriptor, RangeEvent, RangeLoad, RangeMode, RangeStatus};
@@ -96,7 +96,7 @@ impl RangeStatuses {
 
     /// Asks the leaseholders for the load of their ranges.
     async fn add_loads(&self, ranges: &mut [RangeStatus]) {
-        let mut loads: BTreeMap<RangeId, RangeLoad> = self.store.loads().into_iter().collect();
+        let mut loads: BTreeMap<GroupId, RangeLoad> = self.store.loads().into_iter().collect();
         let others: BTreeSet<NodeId> = ranges.iter().filter_map(|range| range.leaseholder).collect();
         let others: Vec<NodeId> = others.into_iter().filter(|node| *node != self.store.node()).collect();
         let call = Call::loads();

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use base::version::Version;
-use base::{Key, NodeId, RangeId, Span, Timestamp, trace};
+use base::{GroupId, Key, NodeId, Span, Timestamp, trace};
 use proto::{
     BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, LocalRead, RangeSender, ReadOptions,
     Request, Response, WouldWait,
@@ -35,36 +35,36 @@ impl RangeTransport {
     fn deliver(
         &self,
         node: NodeId,
-        range: RangeId,
+        group: GroupId,
         mut request: Request,
     ) -> BoxFuture<'_, Result<Response, KvError>> {
         if node == self.store.node() {
             return match trace::current() {
-                Some(parent) => Box::pin(traced_requests::send_here(&self.store, range, request, parent)),
-                None => Box::pin(self.store.send_from(node, range, request)),
+                Some(parent) => Box::pin(traced_requests::send_here(&self.store, group, request, parent)),
+                None => Box::pin(self.store.send_from(node, group, request)),
             };
         }
         Box::pin(async move {
             let begun = request.begun_mut().and_then(Option::take);
             let begun = begun.and_then(|begun| self.peers.network().shown_since(node, begun.ts));
-            let bundled = self.bundler.send(&self.peers, node, range, &request).await;
+            let bundled = self.bundler.send(&self.peers, node, group, &request).await;
             let called = match (bundled, trace::current()) {
                 (Some(answer), _) => Ok(answer),
                 (None, Some(parent)) => {
-                    Box::pin(traced_requests::call(&self.peers, node, (range, request, begun), parent)).await
+                    Box::pin(traced_requests::call(&self.peers, node, (group, request, begun), parent)).await
                 }
-                (None, None) => self.peers.call_around(node, &Call::request(range, request, begun)).await,
+                (None, None) => self.peers.call_around(node, &Call::request(group, request, begun)).await,
             };
             match called {
                 Ok(answer) => {
                     // That node has no replica. The one here may be outdated, and `lookup` must not rely on it.
                     if matches!(&answer, Err(KvError::RangeChanged { newer }) if newer.is_empty()) {
-                        self.store.doubt_leader(range);
+                        self.store.doubt_leader(group);
                     }
                     answer.map(Response::received)
                 }
                 Err(error @ (CallError::NotSent(_) | CallError::TooOld(_))) => {
-                    Err(KvError::Unavailable { range, why: error.to_string() })
+                    Err(KvError::Unavailable { range: group, why: error.to_string() })
                 }
                 Err(error) => Err(KvError::Unknown(error.to_string())),
             }
@@ -76,23 +76,23 @@ impl RangeSender for RangeTransport {
     fn send_to(
         &self,
         node: NodeId,
-        range: RangeId,
+        group: GroupId,
         request: Request,
     ) -> BoxFuture<'_, Result<Response, KvError>> {
         let begun_ts = wait_clocks::begun_ts(&request);
-        let answering = self.deliver(node, range, request);
+        let answering = self.deliver(node, group, request);
         match begun_ts {
             Some(begun_ts) => wait_clocks::beside(&self.peers, node, begun_ts, answering),
             None => answering,
         }
     }
 
-    fn try_get_here(&self, range: RangeId, key: &Key, read: &ReadOptions) -> LocalRead {
+    fn try_get_here(&self, group: GroupId, key: &Key, read: &ReadOptions) -> LocalRead {
         // A trace gets its spans from the request.
         if trace::current().is_some() {
             return Err(WouldWait);
         }
-        self.store.try_get(range, key, read)
+        self.store.try_get(group, key, read)
     }
 
     fn send_batches(
@@ -139,14 +139,14 @@ impl Transport for RaftTransport {
         self.0.network().round_trip(to, Version::RELEASE_0_4)
     }
 
-    fn tell_committed(&self, to: NodeId, notices: Vec<(RangeId, Message)>) {
+    fn tell_committed(&self, to: NodeId, notices: Vec<(GroupId, Message)>) {
         commit_notices::send(&self.0, to, notices);
     }
 
     fn call(
         &self,
         to: NodeId,
-        range: RangeId,
+        group: GroupId,
         message: Message,
         within: Duration,
     ) -> BoxFuture<'static, Result<Reply, TransportError>> {
@@ -155,7 +155,7 @@ impl Transport for RaftTransport {
             let error = |why: String| TransportError { node: to, why };
             let encoded = message.encode();
             let within = within + Duration::from_secs(encoded.len() as u64 / BYTES_PER_SECOND_MIN);
-            let call = Call::raft(range, encoded.into());
+            let call = Call::raft(group, encoded.into());
             let calling = peers.call_raft(to, message.kind(), message.since(), &call);
             let answer = tokio::time::timeout(within, calling).await;
             let reply = answer

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::{Key, NodeId, RangeId};
+use base::{GroupId, Key, NodeId};
 use futures::future::join_all;
 use proto::RangeDescriptor;
 use replica::Store;
@@ -57,15 +57,15 @@ fn nodes_to_ask(store: &Store, peers: &Peers) -> Vec<NodeId> {
 }
 
 /// Deletes replicas of ranges that were merged while this node was away or behind (M5).
-async fn delete_merged(store: &Store, peers: &Peers, outdated: &[RangeId]) {
+async fn delete_merged(store: &Store, peers: &Peers, outdated: &[GroupId]) {
     let frozen = store.frozen().into_iter().map(|merge| merge.right.id);
-    let suspects: BTreeSet<RangeId> =
+    let suspects: BTreeSet<GroupId> =
         frozen.chain(outdated.iter().copied()).chain(store.quarantined()).collect();
     if suspects.is_empty() {
         return;
     }
     let here = store.descriptors_of(&suspects).unwrap_or_default().into_iter();
-    let starts: BTreeMap<RangeId, Key> = here.map(|range| (range.id, range.span.start)).collect();
+    let starts: BTreeMap<GroupId, Key> = here.map(|range| (range.id, range.span.start)).collect();
     let question = Lookup::Listed(suspects.clone(), starts.values().cloned().collect());
     let asked = join_all(nodes_to_ask(store, peers).into_iter().map(|node| question.ask(peers, node))).await;
     let (newest, mut by_id, mut answers) = (DescriptorCache::default(), BTreeMap::new(), 1);
@@ -113,6 +113,6 @@ async fn delete_quarantined(store: &Store, peers: &Peers) {
 }
 
 /// Those of these ranges that `leader` leads and in which this node has no replica any more.
-async fn led_without(peers: &Peers, store: &Store, leader: NodeId, ranges: Vec<RangeId>) -> Vec<RangeId> {
+async fn led_without(peers: &Peers, store: &Store, leader: NodeId, ranges: Vec<GroupId>) -> Vec<GroupId> {
     peers.look_up(leader, &Call::without(store.node(), ranges)).await.unwrap_or_default()
 }

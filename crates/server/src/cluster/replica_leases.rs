@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use base::env::Env;
 use base::version::Version;
-use base::{NodeId, RangeId, Span};
+use base::{GroupId, NodeId, Span};
 use catalog::{Descriptor, Snapshot, keys};
 use proto::replica_leases::LeaseGrants;
 use replica::Store;
@@ -67,8 +67,8 @@ fn global_spans(catalog: &Snapshot) -> BTreeSet<Span> {
 }
 
 /// The ranges that this node leads in these spans, each with the spans that it overlaps.
-fn led_ranges(store: &Store, spans: &BTreeSet<Span>) -> BTreeMap<RangeId, Vec<Span>> {
-    let mut led: BTreeMap<RangeId, Vec<Span>> = BTreeMap::new();
+fn led_ranges(store: &Store, spans: &BTreeSet<Span>) -> BTreeMap<GroupId, Vec<Span>> {
+    let mut led: BTreeMap<GroupId, Vec<Span>> = BTreeMap::new();
     for span in spans {
         // An engine that cannot be read stops the node.
         for range in store.descriptors_in(span).unwrap_or_default() {
@@ -80,7 +80,7 @@ fn led_ranges(store: &Store, spans: &BTreeSet<Span>) -> BTreeMap<RangeId, Vec<Sp
     led
 }
 
-fn collect_grants(store: &Store, led: &BTreeMap<RangeId, Vec<Span>>) -> BTreeMap<NodeId, LeaseGrants> {
+fn collect_grants(store: &Store, led: &BTreeMap<GroupId, Vec<Span>>) -> BTreeMap<NodeId, LeaseGrants> {
     let mut by_node: BTreeMap<NodeId, LeaseGrants> = BTreeMap::new();
     for (range, spans) in led {
         for (node, grant) in store.grant_replica_leases(*range, spans) {

@@ -238,7 +238,7 @@ async fn pass(
                 RangeEvent {
                     at: store.wall_time(),
                     node: store.node(),
-                    range: range.id,
+                    range: range.id.home_range(),
                     change: match only_non_voters {
                         true => format!("keep non-voters on nodes {}", list(&next.non_voters)),
                         false => {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::{NodeId, RangeId, Span};
+use base::{GroupId, NodeId, RangeId, Span};
 use futures::future::join_all;
 use proto::{ClusterView, KvError, RangeStatus, SpanSizes};
 use replica::Store;
@@ -21,7 +21,7 @@ const UNFLUSHED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The parts of some spans that lie in one range.
 struct Task {
-    range: RangeId,
+    group: GroupId,
     /// The position of each span, and its part.
     parts: Vec<(usize, Span)>,
     /// The nodes that have not been asked, the best one last.
@@ -29,7 +29,7 @@ struct Task {
 }
 
 /// See [`Measurement::Sizes`].
-pub(super) async fn measure_here(store: &Store, parts: Vec<(RangeId, Vec<Span>)>) -> Vec<Option<Vec<u64>>> {
+pub(super) async fn measure_here(store: &Store, parts: Vec<(GroupId, Vec<Span>)>) -> Vec<Option<Vec<u64>>> {
     let mut sizes = Vec::with_capacity(parts.len());
     for (range, spans) in parts {
         sizes.push(store.uncompressed_sizes(range, spans).await.ok());
@@ -86,14 +86,14 @@ impl RangeStatuses {
         let mut nodes: Vec<NodeId> =
             voters.filter(|node| *node == here || self.peers.is_live(*node)).collect();
         nodes.sort_by_key(|node| (range.leaseholder == Some(*node), *node == here));
-        Task { range: range.descriptor.id, parts, nodes }
+        Task { group: range.descriptor.id, parts, nodes }
     }
 
     /// Each task with the sizes of its parts, if the node has measured them.
     async fn measure_at(&self, node: NodeId, tasks: Vec<Task>) -> Vec<(Task, Option<Vec<u64>>)> {
         let mut question = Vec::with_capacity(tasks.len());
         for task in &tasks {
-            question.push((task.range, task.parts.iter().map(|(_, span)| span.clone()).collect()));
+            question.push((task.group, task.parts.iter().map(|(_, span)| span.clone()).collect()));
         }
         let answers = if node == self.store.node() {
             measure_here(&self.store, question).await

@@ -3,7 +3,7 @@
 
 use base::trace::{self, Context, Kind, Recording, SpanRecord};
 use base::version::Version;
-use base::{NodeId, RangeId, Timestamp};
+use base::{GroupId, NodeId, Timestamp};
 use proto::{KvError, Request, Response};
 use replica::Store;
 use rpc::CallError;
@@ -15,28 +15,28 @@ use super::peers::Peers;
 type Answer = Result<Response, KvError>;
 
 /// Sends a request to a replica of this node.
-pub(super) async fn send_here(store: &Store, range: RangeId, request: Request, parent: Context) -> Answer {
+pub(super) async fn send_here(store: &Store, group: GroupId, request: Request, parent: Context) -> Answer {
     let span = parent.child(Kind::Request);
-    span.set_request(name(&request), range, store.node());
-    trace::scope(span.context(), store.send(range, request)).await
+    span.set_request(name(&request), group, store.node());
+    trace::scope(span.context(), store.send(group, request)).await
 }
 
 /// Sends a request to a replica of another node. A node with an older binary gets the plain call.
 pub(super) async fn call(
     peers: &Peers,
     node: NodeId,
-    (range, request, begun): (RangeId, Request, Option<Timestamp>),
+    (group, request, begun): (GroupId, Request, Option<Timestamp>),
     parent: Context,
 ) -> Result<Answer, CallError> {
     // It stays unanswered if this future is dropped.
     let mut span = parent.child(Kind::UnansweredCall);
-    span.set_request(name(&request), range, node);
+    span.set_request(name(&request), group, node);
     let sent = Instant::now();
     let (answer, spans) = match span.context() {
         Some(_) if peers.network().understands(node, Version::PLACEMENT) => {
-            peers.call_around(node, &Call::traced_request(range, request, begun)).await?
+            peers.call_around(node, &Call::traced_request(group, request, begun)).await?
         }
-        _ => (peers.call_around(node, &Call::request(range, request, begun)).await?, Vec::new()),
+        _ => (peers.call_around(node, &Call::request(group, request, begun)).await?, Vec::new()),
     };
     if let Some(context) = span.context() {
         context.adopt(sent, spans);
@@ -49,12 +49,12 @@ pub(super) async fn call(
 pub(super) async fn answer(
     store: &Store,
     gateway: NodeId,
-    range: RangeId,
+    group: GroupId,
     request: Request,
 ) -> (Answer, Vec<SpanRecord>) {
     let recording = Recording::begin(&[]);
     let span = recording.context().child(Kind::Request);
-    let answer = trace::scope(span.context(), store.send_from(gateway, range, request)).await;
+    let answer = trace::scope(span.context(), store.send_from(gateway, group, request)).await;
     drop(span);
     (answer, recording.finish().spans)
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::unicode;
-use base::{NodeId, RangeId, Span};
+use base::{GroupId, NodeId, Span};
 use exec::KeyNames;
 use exec::table_reports::TableName;
 use proto::{RangeMode, RangeStatus};
@@ -199,7 +199,7 @@ pub async fn all(visit: &Visit<'_>) -> Html {
 }
 
 /// What the planner, which leads the first range, has measured for these ranges.
-async fn costs(visit: &Visit<'_>, listed: &Listed, ranges: Vec<RangeId>) -> Option<RangeCosts> {
+async fn costs(visit: &Visit<'_>, listed: &Listed, ranges: Vec<GroupId>) -> Option<RangeCosts> {
     let planner = listed.as_ref().ok()?.first()?.leaseholder?;
     let status = &visit.parts().ranges;
     if planner == status.store.node() {
@@ -216,7 +216,7 @@ pub async fn hot(visit: &Visit<'_>) -> Html {
     hot.sort_by(|a, b| requests(b).total_cmp(&requests(a)));
     let most = hot.first().map_or(0.0, |range| requests(range));
     let (shown, pages) = paged(&visit.query, &hot);
-    let ids: Vec<RangeId> = shown.iter().map(|range| range.descriptor.id).collect();
+    let ids: Vec<GroupId> = shown.iter().map(|range| range.descriptor.id).collect();
     let costs = costs(visit, &listed, ids).await.unwrap_or_default();
     let rows = shown.iter().filter_map(|range| {
         let load = range.load.as_ref()?;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use catalog::layout::TABLE_PREFIX;
 use catalog::zone::Zone;
 use catalog::{KeyOwner, Place};
@@ -21,9 +21,9 @@ const EXPLAINED_CHANGES: [&str; 4] = ["split", "merge", "move", "keep non-voters
 pub(super) async fn replicas(statuses: &RangeStatuses) -> Result<String, &'static str> {
     let store = &statuses.store;
     let all = statuses.local(&Span::all()).await.map_err(|_| "the replicas cannot be read")?;
-    let loads: BTreeMap<RangeId, RangeLoad> = store.loads().into_iter().collect();
-    let frozen: BTreeSet<RangeId> = store.frozen().into_iter().map(|merge| merge.right.id).collect();
-    let mut quarantined: BTreeSet<RangeId> = store.quarantined().into_iter().collect();
+    let loads: BTreeMap<GroupId, RangeLoad> = store.loads().into_iter().collect();
+    let frozen: BTreeSet<GroupId> = store.frozen().into_iter().map(|merge| merge.right.id).collect();
+    let mut quarantined: BTreeSet<GroupId> = store.quarantined().into_iter().collect();
     let zones = statuses.overview.zones();
     let mut rows = Vec::new();
     for status in &all {

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::RangeId;
+use base::GroupId;
 use proto::{ClusterView as _, RangeDescriptor};
 use replica::{Followers, Store};
 use tokio::sync::watch;
@@ -59,7 +59,7 @@ impl CatchUp {
     async fn catch_up(&self) {
         let me = self.store.node();
         // R2: each range has to catch up once. Under load, all of them might never do so at the same time.
-        let mut done: BTreeSet<RangeId> = BTreeSet::new();
+        let mut done: BTreeSet<GroupId> = BTreeSet::new();
         let (start, mut leaderless_since) = (Instant::now(), None);
         loop {
             let leaders = Leaders::ask(&self.store, &self.peers, Duration::ZERO).await;

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::env::Rng;
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use proto::RangeDescriptor;
 use replica::Followers;
 use rpc::CallError;
@@ -120,7 +120,7 @@ fn obstacle(
     let matters = |range: &RangeDescriptor, voters: &BTreeSet<NodeId>| {
         voters.contains(&me) && (voters.len() >= VOTERS_MIN || can_spare(range))
     };
-    let (mut needy, mut causes) = (BTreeSet::<RangeId>::new(), BTreeSet::new());
+    let (mut needy, mut causes) = (BTreeSet::<GroupId>::new(), BTreeSet::new());
     for Followers { descriptor, voters, behind, .. } in &leaders.led {
         for voters in voters.iter().filter(|voters| matters(descriptor, voters)) {
             let rest = voters.iter().filter(|node| **node != me);
@@ -173,7 +173,7 @@ mod tests {
     fn descriptor(voters: &[u64]) -> RangeDescriptor {
         let replicas =
             nodes(voters).into_iter().map(|node| ReplicaDescriptor { node, voter: true }).collect();
-        RangeDescriptor { id: RangeId(7), span: Span::all(), replicas, generation: 1, raft_group: None }
+        RangeDescriptor { id: GroupId(7), span: Span::all(), replicas, generation: 1, raft_group: None }
     }
 
     /// For node 1. The nodes 2 to 5 stay, 6 stops, and 7 is down.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::version::Version;
-use base::{Key, NodeId, ProcessId, RangeId};
+use base::{Key, NodeId, ProcessId, GroupId};
 use catalog::zone::ZoneMap;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use placement_planner::alignment::AlignedIndexes;
@@ -164,7 +164,7 @@ impl Balancer {
             RangeEvent {
                 at: self.here.store.wall_time(),
                 node: self.here.store.node(),
-                range: step.range,
+                range: step.range.home_range(),
                 change: step.change.to_string(),
                 key: None,
                 reason: step.reason.text().to_owned(),
@@ -298,20 +298,20 @@ impl Balancer {
         if forced.is_some() {
             let leaves = memory.forced.leaves(view, &self.here.overview.ties().footprints().concat());
             for groups in &mut view.joins {
-                groups.retain(|id| leaves.iter().all(|leave| leave.range != *id));
+                groups.retain(|id| leaves.iter().all(|leave| leave.range != id.home_range()));
             }
             advice.divisions.extend(leaves);
         }
         let slicers = self.slicers(view, advice.halves.iter().map(|half| half.group).collect()).await;
-        for Half { group: range, by_value, reason } in advice.halves {
-            let half = slicers.get(&range).map(|slicer| Cut::Leave(slicer.half(by_value)));
-            advice.divisions.extend(half.map(|cut| Division { range, cut, reason }));
+        for Half { group, by_value, reason } in advice.halves {
+            let half = slicers.get(&group).map(|slicer| Cut::Leave(slicer.half(by_value)));
+            advice.divisions.extend(half.map(|cut| Division { range: group.home_range(), cut, reason }));
         }
         advice.divisions
     }
 
     /// Asks the leaseholders which keys the requests to these ranges use.
-    async fn slicers(&self, view: &View, ids: Vec<RangeId>) -> BTreeMap<RangeId, Slicer> {
+    async fn slicers(&self, view: &View, ids: Vec<GroupId>) -> BTreeMap<GroupId, Slicer> {
         let aligned = &match view.shares_groups && !ids.is_empty() {
             true => AlignedIndexes::of(&self.footprints().await),
             false => AlignedIndexes::default(),

@@ -51,7 +51,7 @@ fn retry_after(step: &Move, error: &str) -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use base::{NodeId, RangeId};
+    use base::{GroupId, NodeId};
 
     use super::*;
 
@@ -59,7 +59,7 @@ mod tests {
     fn a_transfer_that_has_cost_an_election_waits_longer_unless_it_is_needed() {
         let change = Change::Leader { to: NodeId(1) };
         let pause = |reason, error| {
-            retry_after(&Move { range: RangeId(2), generation: 1, change, via: None, reason }, error)
+            retry_after(&Move { range: GroupId(2), generation: 1, change, via: None, reason }, error)
         };
         assert_eq!(pause(Reason::Join, "node 4 was elected instead"), LED_AT_LEAST);
         assert_eq!(pause(Reason::Leaders, "node 1 has not taken over"), LED_AT_LEAST);
@@ -71,7 +71,7 @@ mod tests {
     fn a_node_that_has_lost_an_election_gets_no_other_leadership_for_balance() {
         let transfer = |range, to, reason| {
             let change = Change::Leader { to: NodeId(to) };
-            Move { range: RangeId(range), generation: 1, change, via: None, reason }
+            Move { range: GroupId(range), generation: 1, change, via: None, reason }
         };
         let lost = FailedMove::new(transfer(2, 4, Reason::Leaders), "node 1 was elected instead");
         assert!(lost.holds_back(&transfer(3, 4, Reason::Load)));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use placement_planner::plan::{Change, Move, Reason};
 use proto::{Merge, RangeDescriptor};
 use replica::Members;
@@ -151,7 +151,7 @@ impl Mover {
     }
 
     /// A range that is led here and has this generation. Its replicas do not change while the claim exists.
-    pub(super) fn claim(&self, id: RangeId, generation: u64) -> Result<(RangeDescriptor, Claim), String> {
+    pub(super) fn claim(&self, id: GroupId, generation: u64) -> Result<(RangeDescriptor, Claim), String> {
         // The repair needs the claim. Each move that waited for this voter would hold it for seconds, and then fail.
         if let Some(node) = self.ranges.store.lost_log(id).first() {
             return Err(format!("the replica of {id} on node {} must be rebuilt first", node.0));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::{NodeId, ProcessId, RangeId};
+use base::{GroupId, NodeId, ProcessId};
 use catalog::zone::ZoneMap;
 use parking_lot::{Mutex, RwLock};
 use placement_planner::Locality;
@@ -20,7 +20,7 @@ use super::tie_recorder::TieRecorder;
 use crate::cluster::txn_status::LocalSql;
 
 /// The cores that ranges take on the nodes of their leaseholders.
-pub type RangeCosts = BTreeMap<RangeId, f64>;
+pub type RangeCosts = BTreeMap<GroupId, f64>;
 
 /// What the planner tells all nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -101,7 +101,7 @@ struct Inner {
     /// Whether this node has left the cluster.
     left: watch::Sender<bool>,
     draining: AtomicBool,
-    moving: Mutex<BTreeSet<RangeId>>,
+    moving: Mutex<BTreeSet<GroupId>>,
     log: RangeLog,
     ties: TieRecorder,
     reporter: Reporter,
@@ -111,12 +111,12 @@ struct Inner {
 /// While this exists, nothing else changes the replicas of the range.
 pub struct Claim {
     overview: Overview,
-    range: RangeId,
+    group: GroupId,
 }
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        self.overview.0.moving.lock().remove(&self.range);
+        self.overview.0.moving.lock().remove(&self.group);
     }
 }
 
@@ -156,7 +156,7 @@ impl Overview {
     }
 
     /// The costs of these ranges, as far as they are known.
-    pub fn costs(&self, ranges: &[RangeId]) -> RangeCosts {
+    pub fn costs(&self, ranges: &[GroupId]) -> RangeCosts {
         let costs = self.0.costs.lock();
         ranges.iter().filter_map(|id| Some((*id, *costs.get(id)?))).collect()
     }
@@ -264,7 +264,7 @@ impl Overview {
     }
 
     /// Claims a range; `None` if its replicas are being changed.
-    pub fn claim(&self, range: RangeId) -> Option<Claim> {
-        self.0.moving.lock().insert(range).then(|| Claim { overview: self.clone(), range })
+    pub fn claim(&self, group: GroupId) -> Option<Claim> {
+        self.0.moving.lock().insert(group).then(|| Claim { overview: self.clone(), group })
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::env::Cpu;
-use base::{ProcessId, RangeId};
+use base::{GroupId, ProcessId};
 use parking_lot::Mutex;
 use placement_planner::usage::{Usage, UsageMeter};
 use proto::KvError;
@@ -25,7 +25,7 @@ const REQUESTS_MIN: f64 = 0.1;
 const CORES_MIN: f64 = 1e-6;
 
 /// The ranges that a node leads.
-pub type LedRanges = BTreeMap<RangeId, (LedRange, RangeCpu)>;
+pub type LedRanges = BTreeMap<GroupId, (LedRange, RangeCpu)>;
 
 /// Names one report: the run of the node's process, and the number of the report in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ pub struct Changes {
     /// New and changed ranges.
     pub changed: Vec<(LedRange, RangeCpu)>,
     /// Ranges that it no longer leads.
-    pub gone: Vec<RangeId>,
+    pub gone: Vec<GroupId>,
 }
 
 impl Changes {
@@ -70,7 +70,7 @@ struct Reported {
     number: u64,
     ranges: LedRanges,
     /// The applied entry at which the descriptor of each range was read.
-    applied: BTreeMap<RangeId, Option<u64>>,
+    applied: BTreeMap<GroupId, Option<u64>>,
 }
 
 impl Reporter {
@@ -109,7 +109,7 @@ impl Reporter {
         let reported = &mut *self.reported.lock();
         let (mut now, mut applied) = (LedRanges::new(), BTreeMap::new());
         for activity in store.activities(RangeSelection::All) {
-            let id = activity.range;
+            let id = activity.group;
             // A merge may have absorbed it by now.
             let Ok(bytes) = store.size(id) else { continue };
             let known =
@@ -181,7 +181,7 @@ mod tests {
             let range = LedRange { descriptor, bytes: 1_000, load: RangeLoad::default(), mergeable: false };
             (id, (range, RangeCpu::default()))
         };
-        (0..count).map(RangeId).map(range).collect()
+        (0..count).map(GroupId).map(range).collect()
     }
 
     #[test]
@@ -199,12 +199,12 @@ mod tests {
         };
         assert_eq!(report(&now), (1_000, 0));
         assert_eq!(report(&now), (0, 0));
-        now.remove(&RangeId(1));
-        now.get_mut(&RangeId(2)).unwrap().0.descriptor.generation += 1;
+        now.remove(&GroupId(1));
+        now.get_mut(&GroupId(2)).unwrap().0.descriptor.generation += 1;
         assert_eq!(report(&now), (1, 1));
         // Small changes add up.
         for changed in [0, 1] {
-            now.get_mut(&RangeId(3)).unwrap().0.bytes += 30;
+            now.get_mut(&GroupId(3)).unwrap().0.bytes += 30;
             assert_eq!(report(&now), (changed, 0));
         }
     }

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
@@ -69,15 +69,15 @@ pub async fn run(ranges: &Ranges, statuses: &RangeStatuses, mut spans: Vec<Span>
     }
     let mut changed_at = Instant::now();
     // The first and the last generation of each range.
-    let mut generations: BTreeMap<RangeId, (u64, u64)> = BTreeMap::new();
-    let settled: &Mutex<BTreeSet<(RangeId, u64)>> = &Mutex::default();
+    let mut generations: BTreeMap<GroupId, (u64, u64)> = BTreeMap::new();
+    let settled: &Mutex<BTreeSet<(GroupId, u64)>> = &Mutex::default();
     loop {
         let mut obstacle = None;
         let mut listing = Vec::new();
         for span in &spans {
             listing.push(statuses.all(span));
         }
-        let mut found: BTreeMap<RangeId, RangeStatus> = BTreeMap::new();
+        let mut found: BTreeMap<GroupId, RangeStatus> = BTreeMap::new();
         for (span, listed) in spans.iter().zip(join_all(listing).await) {
             let listed = listed.unwrap_or_default();
             if !covers(&listed, span) {
@@ -156,7 +156,7 @@ impl Mover {
     ///
     /// # Errors
     /// If that is not possible now.
-    pub fn settle(&self, id: RangeId) -> BoxFuture<'_, Result<Step, String>> {
+    pub fn settle(&self, id: GroupId) -> BoxFuture<'_, Result<Step, String>> {
         Box::pin(async move {
             let (network, here) = (self.ranges.peers.network(), self.ranges.store.node());
             let zones = self.ranges.overview.refresh_zones(network).await?;
@@ -257,7 +257,7 @@ impl Mover {
         let event = RangeEvent {
             at: self.ranges.store.wall_time(),
             node: self.ranges.store.node(),
-            range: range.id,
+            range: range.id.home_range(),
             change: format!("move replicas to nodes {}", nodes.join(", ")),
             key: None,
             reason: "a statement waits for the range to reach its regions".to_owned(),

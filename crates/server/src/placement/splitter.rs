@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use base::map::HashMap;
 use base::version::Version;
-use base::{Key, RangeId, Span};
+use base::{GroupId, Key, RangeId, Span};
 use catalog::zone::ZoneMap;
 use placement_planner::cuts::profile;
 use placement_planner::plan::Cut;
@@ -120,9 +120,11 @@ impl Splitter {
         let also_idle = u64::from(number).is_multiple_of(idle_every) || self.checked.as_ref() != Some(&zones);
         self.checked = Some(zones.clone());
         let costliest = self.mind_cpu();
-        for (range, load) in if also_idle { self.store.loads() } else { self.store.active_loads() } {
-            let is_due = |led: &RangeDescriptor| led.is_grouped() || !self.unsuitable.contains_key(&range);
-            let led = self.store.led_range(range)?.filter(is_due);
+        for (group, load) in if also_idle { self.store.loads() } else { self.store.active_loads() } {
+            let is_due = |led: &RangeDescriptor| {
+                led.is_grouped() || !self.unsuitable.contains_key(&group.home_range())
+            };
+            let led = self.store.led_range(group)?.filter(is_due);
             let Some(led) = led else { continue };
             let bytes_max = zones.at(&led.span).range_max_bytes;
             if led.is_grouped() {
@@ -135,18 +137,18 @@ impl Splitter {
             if rows.is_empty() {
                 continue;
             }
-            let size = self.store.size(range)?;
+            let size = self.store.size(group)?;
             if size > bytes_max {
-                self.split_by_size(range, rows, size, bytes_max).await?;
+                self.split_by_size(group.home_range(), rows, size, bytes_max).await?;
             } else if self.is_busy(&load) {
-                self.split_by_load(range, &rows, &load).await?;
-            } else if costliest == Some(range) {
+                self.split_by_load(group, &rows, &load).await?;
+            } else if costliest == Some(group) {
                 if number.is_multiple_of(EXPLAIN_EVERY) {
-                    let refusal = profile(&span, &self.store.key_samples(range, &span)).parts(2).err();
-                    self.store.set_not_split(range, refusal.filter(|why| *why != Indivisible::Idle).as_ref());
+                    let refusal = profile(&span, &self.store.key_samples(group, &span)).parts(2).err();
+                    self.store.set_not_split(group, refusal.filter(|why| *why != Indivisible::Idle).as_ref());
                 }
             } else if load.not_split.is_some() {
-                self.store.set_not_split(range, None);
+                self.store.set_not_split(group, None);
             }
         }
         Ok(())
@@ -157,14 +159,14 @@ impl Splitter {
         {
             // From the right, so that each of them is a split of this range.
             for at in zones.boundaries_in(&range.span).into_iter().rev() {
-                self.split(range.id, at, "another zone configuration begins".to_owned()).await?;
+                self.split(range.id.home_range(), at, "another zone configuration begins".to_owned()).await?;
             }
         }
         Ok(())
     }
 
-    /// If load is CPU time, paces the samples. Returns the costliest range if this node is full of its own work.
-    fn mind_cpu(&self) -> Option<RangeId> {
+    /// If load is CPU time, paces the samples. Returns the costliest Raft group if this node is full of its own work.
+    fn mind_cpu(&self) -> Option<GroupId> {
         let limits = self.limits.with_settings();
         if !limits.measures_cpu(self.peers.network().version()) {
             return None;
@@ -180,7 +182,7 @@ impl Splitter {
         }
         let cpu = |activity: &Activity| activity.cpu.reads + activity.cpu.writes;
         let all = self.store.activities(RangeSelection::Active).into_iter();
-        all.max_by(|a, b| cpu(a).total_cmp(&cpu(b))).map(|activity| activity.range)
+        all.max_by(|a, b| cpu(a).total_cmp(&cpu(b))).map(|activity| activity.group)
     }
 
     fn is_busy(&self, load: &RangeLoad) -> bool {
@@ -209,7 +211,7 @@ impl Splitter {
         size: u64,
         bytes_max: u64,
     ) -> Result<(), KvError> {
-        let middle = self.store.split_key_by_size(range, rows.clone()).await?;
+        let middle = self.store.split_key_by_size(range.founded_group(), rows.clone()).await?;
         let at = middle.and_then(|at| shards::split_by_size(at, &rows, size, bytes_max));
         let Some(at) = at.and_then(|at| system_keys::boundary(&rows, at)) else {
             self.unsuitable.insert(range, Instant::now());
@@ -218,18 +220,21 @@ impl Splitter {
         self.split(range, at, format!("larger than {} MiB", bytes_max >> 20)).await
     }
 
-    async fn split_by_load(&mut self, range: RangeId, rows: &Span, load: &RangeLoad) -> Result<(), KvError> {
-        match self.store.split_key_by_load(range, rows) {
+    async fn split_by_load(&mut self, group: GroupId, rows: &Span, load: &RangeLoad) -> Result<(), KvError> {
+        match self.store.split_key_by_load(group, rows) {
             Ok(at) => match system_keys::boundary(rows, shards::align(at, rows)) {
-                Some(at) => self.split(range, at, format!("{:.0} requests per second", load.requests)).await,
+                Some(at) => {
+                    self.split(group.home_range(), at, format!("{:.0} requests per second", load.requests))
+                        .await
+                }
                 None => Ok(()),
             },
             Err(Indivisible::Idle) => Ok(()),
             Err(why) => {
                 if load.not_split.is_none() {
-                    tracing::info!(%range, requests = load.requests as u64, %why, "a busy range cannot be split");
+                    tracing::info!(range = %group, requests = load.requests as u64, %why, "a busy range cannot be split");
                 }
-                self.store.set_not_split(range, Some(&why));
+                self.store.set_not_split(group, Some(&why));
                 Ok(())
             }
         }
@@ -238,7 +243,8 @@ impl Splitter {
     async fn split(&mut self, range: RangeId, at: Key, reason: String) -> Result<(), KvError> {
         divide(&self.store, &self.ranges, &self.overview, range, Cut::At(at), reason).await?;
         base::sometimes!("a range was split automatically");
-        self.store.reset_load(range);
+        // A guest has no replica of its own, so after its split the group keeps its load.
+        self.store.reset_load(range.founded_group());
         self.checked = None;
         Ok(())
     }

@@ -142,7 +142,7 @@ async fn is_empty(coordinator: &Coordinator, span: Span) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use base::RangeId;
+    use base::GroupId;
     use placement_planner::Locality;
     use proto::ReplicaDescriptor;
 
@@ -159,7 +159,7 @@ mod tests {
         for id in 0..12 {
             let replicas = (0..3).map(|id| ReplicaDescriptor { node: NodeId(id), voter: true }).collect();
             let mut range = RangeDescriptor {
-                id: RangeId(id),
+                id: GroupId(id),
                 span: Span::all(),
                 replicas,
                 generation: 1,

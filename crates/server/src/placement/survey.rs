@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::version::Version;
-use base::{Key, NodeId, RangeId, Span};
+use base::{Key, NodeId, GroupId, Span};
 use catalog::zone::ZoneMap;
 use placement_planner::groups::Groups;
 use placement_planner::plan::{NodeView, RangeView, View};
@@ -63,11 +63,11 @@ pub struct Report {
 #[derive(Default)]
 pub struct History {
     /// When the leadership of a busy, grouped or joining range was transferred last, and the load of the range at that time.
-    pub transferred: BTreeMap<RangeId, (Instant, RangeLoad)>,
+    pub transferred: BTreeMap<GroupId, (Instant, RangeLoad)>,
     /// Since when a range has had few requests.
-    pub quiet_since: BTreeMap<RangeId, Instant>,
+    pub quiet_since: BTreeMap<GroupId, Instant>,
     /// When the merge of a range into its left neighbour has failed.
-    pub failed_merges: BTreeMap<RangeId, Instant>,
+    pub failed_merges: BTreeMap<GroupId, Instant>,
     /// The groups of the last plan; `None` until this planner has heard all ties.
     pub groups: Option<Groups>,
 }
@@ -110,10 +110,10 @@ pub fn whole_report(here: &RangeStatuses) -> Result<NodeReport, KvError> {
 }
 
 /// Recent requests to a range that is led here, if the planner may split it.
-pub fn key_samples(here: &RangeStatuses, range: RangeId) -> Vec<KeySample> {
-    match here.store.led_range(range) {
+pub fn key_samples(here: &RangeStatuses, group: GroupId) -> Vec<KeySample> {
+    match here.store.led_range(group) {
         Ok(Some(led)) if here.overview.reporter().limits().splits_by_cpu() => {
-            here.store.key_samples(range, &led.hull())
+            here.store.key_samples(group, &led.hull())
         }
         _ => Vec::new(),
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use base::{Key, RangeId};
+use base::{GroupId, Key};
 use parking_lot::Mutex;
 use placement_planner::alignment::index_prefix;
 use placement_planner::ties::{RANGES_MAX, Ties};
@@ -32,14 +32,14 @@ impl TieRecorder {
     pub async fn report(&self, coordinator: &Coordinator) -> Ties {
         let (sample, first_row) = (coordinator.take_footprints(), exec::first_row_key());
         self.keep(&sample.footprints);
-        let mut found: Vec<BTreeSet<RangeId>> = Vec::new();
+        let mut found: Vec<BTreeSet<GroupId>> = Vec::new();
         let finding = async {
             for mut keys in sample.footprints {
                 // All transactions depend on the catalog, and nodes have it in their caches.
                 keys.retain(|key| *key >= first_row);
                 if let Ok(pieces) = coordinator.partition().pieces(&keys, false).await {
-                    // The pieces of the router are its ranges.
-                    found.push(pieces.into_iter().map(|piece| RangeId(piece.0)).collect());
+                    // The pieces of the router are Raft groups.
+                    found.push(pieces.into_iter().map(|piece| GroupId(piece.0)).collect());
                 }
             }
         };

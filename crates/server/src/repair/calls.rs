@@ -1,7 +1,7 @@
 //! The messages of checks and repairs, and who answers them. A node of an older version answers none of them.
 
 use base::version::Version;
-use base::{Key, NodeId, RangeId};
+use base::{GroupId, Key, NodeId};
 use exec::index_check::{CheckPart, PartSums};
 use replica::{CheckError, CheckId, Chunk, Position};
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ calls! {
     pub enum RepairCall: Version, sent as Call = Call::Repair, answered with (repair: &Repair);
 
     /// Checks a range that the node leads.
-    Check check(range: RangeId) -> Result<RangeReport, String>, V5 => repair.check_range(range, Pace::Requested).await;
+    Check check(range: GroupId) -> Result<RangeReport, String>, V5 => repair.check_range(range, Pace::Requested).await;
     /// The checksum of the chunk of the node's replica that begins at `from`, at the marker of a check. It can have the
     /// checksum of each entry too.
     Checksum checksum { id: CheckId, from: Position, with_entries: bool } -> Result<Chunk, CheckError>, V5
@@ -25,7 +25,7 @@ calls! {
     /// The check is over.
     EndCheck end_check(id: CheckId) -> bool, V5 => { repair.ranges.store.end_check(id); true };
     /// The node's replica differs from the majority, to which `successor` belongs.
-    Quarantine quarantine { range: RangeId, successor: NodeId } -> Result<(), String>, V5
+    Quarantine quarantine { range: GroupId, successor: NodeId } -> Result<(), String>, V5
         => repair.ranges.store.quarantine_differing(range, successor).await;
     /// Whether the node has damaged files, or replicas in quarantine.
     Condition condition -> Condition, V5 => repair.condition();
@@ -43,7 +43,7 @@ pub enum RepairQuestion {
     /// Checks the indexes of the table with this id and name.
     CheckTable(u32, String),
     /// Asks which of these ranges of this cluster the node leads with a quorum.
-    WithQuorum(u128, Vec<RangeId>),
+    WithQuorum(u128, Vec<GroupId>),
     /// Asks for the replicas of the node.
     Survey,
     /// Stores the node's part of a plan. It has no effect yet.
@@ -64,7 +64,7 @@ pub enum RepairAnswer {
     /// Answers [`RepairQuestion::CheckTable`].
     Table(TableReport),
     /// Answers [`RepairQuestion::WithQuorum`].
-    WithQuorum(Vec<RangeId>),
+    WithQuorum(Vec<GroupId>),
     /// Answers [`RepairQuestion::Survey`].
     Survey(Survey),
     /// Answers [`RepairQuestion::Stage`] and [`RepairQuestion::Commit`].

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::env::Env;
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use futures::future::join_all;
 use proto::RangeDescriptor;
 use replica::damaged_engine;
@@ -129,7 +129,7 @@ pub async fn prepare_replacement(env: &Env, engines: &Engines) -> Result<(), Str
     let identity = identity.ok_or("the node belongs to no cluster")?;
     nodes.retain(|entry| entry.node != identity.node);
     tokio::time::sleep(SILENT_FOR).await;
-    let (begun, mut open) = (Instant::now(), ranges.iter().copied().collect::<BTreeSet<RangeId>>());
+    let (begun, mut open) = (Instant::now(), ranges.iter().copied().collect::<BTreeSet<GroupId>>());
     while let Some(first) = open.first() {
         if begun.elapsed() > CONFIRMED_WITHIN {
             return Err(format!("range {} has no quorum without this node", first.0));

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Env;
-use base::{NodeId, RangeId};
+use base::{GroupId, NodeId};
 use proto::RangeDescriptor;
 use proto::wire::Durable as _;
 use replica::lost_quorum::{self, Orders, Survivor};
@@ -60,7 +60,7 @@ pub struct Assignment {
     /// What the node does with its replicas.
     pub orders: Orders,
     /// New ranges get ids from this one on.
-    pub next_range: RangeId,
+    pub next_range: GroupId,
     /// New nodes get higher ids than this one.
     pub last_node: NodeId,
     /// The range with the counter of catalog ids may have lost writes.
@@ -183,7 +183,7 @@ pub async fn carry_out(env: &Env, engines: &Engines) -> Result<(), StartError> {
             .collect::<Result<Vec<_>, _>>()
             .map_err(Error::from)
     };
-    let discard = stored.discard.iter().copied().map(RangeId).collect();
+    let discard = stored.discard.iter().copied().map(GroupId).collect();
     let orders = Orders { keep: decode(&stored.keep)?, create: decode(&stored.create)?, discard };
     lost_quorum::carry_out(env, engines, me.node, &orders).await?;
     let versions = identity::load_versions(&*engines.log)?;

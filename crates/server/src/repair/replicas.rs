@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use exec::jobs::Job;
 use futures::future::join_all;
 use placement_planner::fit;
@@ -79,7 +79,7 @@ impl Repair {
         let Some(status) = before.last().filter(|range| range.descriptor.span.contains(key.as_bytes()))
         else {
             let end = after.first().map_or(Key::MAX, |next| next.descriptor.span.start.clone());
-            return failed(RangeId(0), Span::new(key.clone(), end), "no live node has these keys".to_owned());
+            return failed(GroupId(0), Span::new(key.clone(), end), "no live node has these keys".to_owned());
         };
         let range = status.descriptor.id;
         let is_grouped = status.descriptor.is_grouped();
@@ -120,13 +120,13 @@ impl Repair {
     }
 
     /// Checks a range that is led here. Reports a difference, and repairs it if there is a majority.
-    pub(super) async fn check_range(&self, range: RangeId, pace: Pace) -> Result<RangeReport, String> {
+    pub(super) async fn check_range(&self, group: GroupId, pace: Pace) -> Result<RangeReport, String> {
         let id = CheckId::new(self.env.rng().next_u64()).unwrap_or(CheckId::MIN);
-        let marker = self.ranges.store.begin_check(range, id).await.map_err(|error| {
+        let marker = self.ranges.store.begin_check(group, id).await.map_err(|error| {
             self.range_checks.count(Verdict::Incomplete);
             error.to_string()
         })?;
-        let job = Job::new("check", format!("compare the replicas of range {}", range.0));
+        let job = Job::new("check", format!("compare the replicas of range {}", group.0));
         let job = self.sql.get().map(|sql| sql.begin_job(job));
         let readings = self.read_replicas(&marker, pace).await;
         let replica = |Reading { node, chunks }: &Reading| ReplicaReport {
@@ -136,7 +136,7 @@ impl Repair {
             rebuilt: None,
         };
         let (span, replicas) = (marker.descriptor.span.clone(), readings.iter().map(replica).collect());
-        let mut report = RangeReport { range, span, index: Ok(marker.index), replicas };
+        let mut report = RangeReport { range: group, span, index: Ok(marker.index), replicas };
         self.range_checks.count(report.verdict());
         if let Some(job) = job {
             job.progress(report.verdict().name().to_owned());
@@ -208,7 +208,7 @@ impl Repair {
         let voters: Vec<NodeId> = marker.descriptor.voters().collect();
         let (equal, is_majority) = report.reference(&voters);
         let Some(reference) = readings.iter().find(|reading| equal.contains(&reading.node)) else { return };
-        let (store, range) = (&self.ranges.store, report.range);
+        let (store, group) = (&self.ranges.store, report.range);
         let mut differing = Vec::new();
         for (replica, reading) in report.replicas.iter_mut().zip(readings) {
             if replica.checksum.is_ok() && !equal.contains(&replica.node) {
@@ -218,12 +218,12 @@ impl Repair {
             }
         }
         // The majority must still be one, and must be able to serve the range alone.
-        let now = store.led_range(range).ok().flatten();
+        let now = store.led_range(group).ok().flatten();
         let refusal = if !is_majority {
             Some("no majority of the replicas has one checksum")
         } else if marker.changing || now.is_none_or(|now| now.generation != marker.descriptor.generation) {
             Some("the range has changed during the check")
-        } else if equal.iter().any(|node| store.lost_log(range).contains(node)) {
+        } else if equal.iter().any(|node| store.lost_log(group).contains(node)) {
             Some("another replica is in quarantine")
         } else {
             None
@@ -232,9 +232,9 @@ impl Repair {
             let successor = reference.node;
             replica.rebuilt = Some(match refusal {
                 Some(why) => Err(why.to_owned()),
-                None if replica.node == store.node() => store.quarantine_differing(range, successor).await,
+                None if replica.node == store.node() => store.quarantine_differing(group, successor).await,
                 None => self
-                    .call(replica.node, RepairCall::quarantine(range, successor))
+                    .call(replica.node, RepairCall::quarantine(group, successor))
                     .await
                     .unwrap_or_else(Err),
             });
@@ -275,7 +275,7 @@ impl Repair {
             RangeEvent {
                 at: store.wall_time(),
                 node: store.node(),
-                range: report.range,
+                range: report.range.home_range(),
                 change: match rebuilt.is_empty() {
                     true => "keep replicas that differ".to_owned(),
                     false => format!("rebuild the replica on node {}, which differs", rebuilt.join(" and ")),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use replica::{CheckError, Position};
 use serde::{Deserialize, Serialize};
 
@@ -34,8 +34,8 @@ impl Verdict {
 /// The check of one range.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RangeReport {
-    /// The range.
-    pub range: RangeId,
+    /// The Raft group.
+    pub range: GroupId,
     /// Its keys.
     pub span: Span,
     /// The log index at which the replicas were compared, or why they were not.
@@ -175,7 +175,7 @@ mod tests {
             rebuilt: None,
         };
         let replicas = (1..).zip(voters.chars().chain(others.chars())).map(replica).collect();
-        let report = RangeReport { range: RangeId(1), span: Span::all(), index: Ok(7), replicas };
+        let report = RangeReport { range: GroupId(1), span: Span::all(), index: Ok(7), replicas };
         let voters: Vec<NodeId> = (1..).take(voters.len()).map(NodeId).collect();
         let (nodes, is_majority) = report.reference(&voters);
         (report.verdict(), is_majority.then(|| nodes.iter().map(|node| node.0).collect()))

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::trace::SpanRecord;
 use base::version::Version;
-use base::{RangeId, Timestamp};
+use base::{GroupId, Timestamp};
 use bytes::Bytes;
 use exec::statement_stats::{MultiRangeCalls, StatementReport};
 use golden::messages::Recorded;
@@ -36,7 +36,7 @@ fn calls_of_version_4_keep_their_bytes() {
     check::<bool>(recorded, "signal-answer");
     check::<Vec<SessionStatus>>(recorded, "sessions-answer");
     check::<Option<Timestamp>>(recorded, "give-back-answer");
-    check::<Vec<RangeId>>(recorded, "without-answer");
+    check::<Vec<GroupId>>(recorded, "without-answer");
 
     // These enums are parts of calls and answers that nodes of version 4 receive. A later variant is listed here once
     // its sender checks the cluster version.
@@ -86,7 +86,7 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<(Vec<Result<proto::BatchResponse, KvError>>, Vec<SpanRecord>)>(recorded, "batches-answer");
     check::<(proto::ForwardOutcome, Vec<SpanRecord>)>(recorded, "forwarded-answer");
     check::<server::placement::overview::NodeReport>(recorded, "placement-answer");
-    check::<Vec<(RangeId, proto::RangeLoad)>>(recorded, "loads-answer");
+    check::<Vec<(GroupId, proto::RangeLoad)>>(recorded, "loads-answer");
     check::<Vec<proto::RangeEvent>>(recorded, "range-log-answer");
     check::<placement_planner::Locality>(recorded, "locality-answer");
     check::<Vec<replica::Followers>>(recorded, "followers-answer");
@@ -131,7 +131,7 @@ fn calls_of_version_7_keep_their_bytes() {
     check::<Vec<replica::KeySample>>(recorded, "samples-answer");
     check::<server::placement::overview::RangeCosts>(recorded, "costs-answer");
     check::<Option<proto::RosterPage>>(recorded, "roll-answer");
-    check::<Vec<(RangeId, proto::replica_leases::LeaseAnswer)>>(recorded, "leases-answer");
+    check::<Vec<(GroupId, proto::replica_leases::LeaseAnswer)>>(recorded, "leases-answer");
     check::<Result<server::placement::settle::Step, String>>(recorded, "settle-answer");
     check::<BTreeMap<String, Duration>>(recorded, "distances-answer");
     check::<Option<exec::index_check::PartSums>>(recorded, "sums-answer");

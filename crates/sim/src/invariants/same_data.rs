@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{RangeId, TxnId};
+use base::{GroupId, TxnId};
 use bytes::Bytes;
 use proto::RangeDescriptor;
 use storage::keys::{self, RangeState};
@@ -46,7 +46,7 @@ pub fn note_block(sorted: &Sorted) {
 }
 
 fn compare(disks: &Disks<'_>, ignored: &BTreeSet<TxnId>) -> Result<(), String> {
-    let mut seen: BTreeMap<(RangeId, Bytes), (&str, Vec<(Bytes, Bytes)>)> = BTreeMap::new();
+    let mut seen: BTreeMap<(GroupId, Bytes), (&str, Vec<(Bytes, Bytes)>)> = BTreeMap::new();
     for (node, data) in disks {
         let failed = |error: &dyn std::fmt::Display| format!("{node}: {error}");
         // A broken disk is checked later, when it works again.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use base::RangeId;
+use base::GroupId;
 use proto::RangeEvent;
 
 use super::prober::PAUSE;
@@ -18,7 +18,7 @@ const UNEXPLAINED_MAX: usize = 2;
 
 /// The leaders that each range has had, in order.
 #[derive(Default)]
-pub struct Leaders(BTreeMap<RangeId, Vec<Host>>);
+pub struct Leaders(BTreeMap<GroupId, Vec<Host>>);
 
 impl Leaders {
     /// Looks at the nodes, if that is due. Fails if the leader of a range has changed too often for any reason.
@@ -26,7 +26,7 @@ impl Leaders {
         if !time::now().as_nanos().is_multiple_of(PAUSE.as_nanos()) {
             return Ok(());
         }
-        let mut now: BTreeMap<RangeId, Vec<Host>> = BTreeMap::new();
+        let mut now: BTreeMap<GroupId, Vec<Host>> = BTreeMap::new();
         for node in 0..nodes {
             let led = cluster.store(node).and_then(|store| store.led_ranges().ok()).unwrap_or_default();
             led.iter().for_each(|range| now.entry(range.id).or_default().push(node));
@@ -51,8 +51,9 @@ impl Leaders {
 
     /// Fails unless the range log of the same time has enough successful moves for the changes.
     pub fn explain(&self, log: &[RangeEvent]) -> Result<(), String> {
-        for (range, leaders) in &self.0 {
-            let successes = log.iter().filter(|event| event.range == *range && event.error.is_none());
+        for (group, leaders) in &self.0 {
+            let range = group.home_range();
+            let successes = log.iter().filter(|event| event.range == range && event.error.is_none());
             let moves = successes.filter(|event| event.change.starts_with("move ")).count();
             let changes = leaders.len() - 1;
             if changes > moves + UNEXPLAINED_MAX {

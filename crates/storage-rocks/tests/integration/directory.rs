@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use base::{RangeId, Timestamp, TxnId};
+use base::{GroupId, Timestamp, TxnId};
 use storage::keys::{RangeState, range_state_key};
 use storage::mvcc::{ReadAt, Reader, write};
 use storage::{Engine, Error, Health, Space, WriteBatch};
@@ -45,7 +45,7 @@ fn synced_writes_survive_a_restart() {
 #[test]
 fn t13_durable_applied_state_goes_with_its_data() {
     let dir = TempDir::new().unwrap();
-    let applied = range_state_key(RangeId(1), RangeState::Applied);
+    let applied = range_state_key(GroupId(1), RangeState::Applied);
     let key = |n: u64| [b"k".as_slice(), &n.to_be_bytes()].concat();
     let small = Options { data_memtable_bytes: 128 << 10, ..Options::default() };
     let mut engines = open(dir.path(), &small).unwrap();

@@ -419,8 +419,8 @@ impl Machine {
             Err(KvError::Conflict { key, at }) if self.may_precede(at) => self.begin_earlier(key),
             // A validation has no effect, so its outcome cannot be unknown.
             Err(KvError::Unknown(why)) => {
-                let range = base::RangeId(0);
-                self.again_or_fail(Sent::Validate, KvError::Unavailable { range, why });
+                let group = base::GroupId(0);
+                self.again_or_fail(Sent::Validate, KvError::Unavailable { range: group, why });
             }
             Err(error) => self.again_or_fail(Sent::Validate, error),
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::{Key, NodeId, ProcessId, RangeId, Timestamp, TxnId};
+use base::{GroupId, Key, NodeId, ProcessId, Timestamp, TxnId};
 use proto::{KvError, Piece, Response, Staged, TxnRecord, TxnRef};
 
 use super::machine::Setup;
@@ -258,7 +258,7 @@ fn a_late_commit_is_no_conflict() {
 fn an_unavailable_range_is_asked_again_for_a_while() {
     let mut m = machine(Form::OneRange, 1, 0);
     m.step(at(10), Event::Start);
-    let gone = || Err(KvError::Unavailable { range: RangeId(1), why: "no leaseholder".into() });
+    let gone = || Err(KvError::Unavailable { range: GroupId(1), why: "no leaseholder".into() });
     assert_eq!(sent(&m.step(at(20), Event::Answer(Sent::Commit, gone()))), [Sent::Commit]);
     let actions = m.step(at(90), Event::Answer(Sent::Commit, gone()));
     assert!(matches!(answer(&actions), Some(Outcome::Failed(Error::Unavailable { .. }))), "{actions:?}");

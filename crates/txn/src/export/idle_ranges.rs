@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{Key, NodeId, RangeId, Span, Timestamp};
+use base::{GroupId, Key, NodeId, Span, Timestamp};
 use proto::{IdleReport, RosterCursor, RosterEntry, RosterPage, SpanSet};
 
 use crate::planted::{self, Bug};
@@ -13,12 +13,12 @@ use crate::planted::{self, Bug};
 #[derive(Default)]
 pub(super) struct IdleRanges {
     cursors: BTreeMap<NodeId, RosterCursor>,
-    entries: BTreeMap<(RangeId, NodeId), RosterEntry>,
+    entries: BTreeMap<(GroupId, NodeId), RosterEntry>,
     /// The nodes whose whole roster the last roll call has brought.
     present: BTreeSet<NodeId>,
     /// The `since` of each confirmed report.
-    confirmed: BTreeMap<RangeId, Timestamp>,
-    spans_by_since: BTreeMap<(Timestamp, RangeId), Span>,
+    confirmed: BTreeMap<GroupId, Timestamp>,
+    spans_by_since: BTreeMap<(Timestamp, GroupId), Span>,
     /// How many confirmed spans begin at a key, less those that end there. Neighbours cancel out, so only the edges of
     /// gaps are left: for [a, b), [b, c) and [d, e) that is a: 1, c: -1, d: 1, e: -1.
     edges: BTreeMap<Key, i64>,
@@ -55,7 +55,7 @@ impl IdleRanges {
 
     /// The parts of a span that may have versions above `after`, in key order.
     pub(super) fn changed_parts(&self, span: &Span, after: Timestamp) -> Vec<Span> {
-        let recent = self.spans_by_since.range((after.next(), RangeId(0))..);
+        let recent = self.spans_by_since.range((after.next(), GroupId(0))..);
         let mut parts: Vec<Span> = recent.filter_map(|(_, written)| written.intersect(span)).collect();
         let mut gap_start = Key::MIN;
         let mut depth = 0_i64;
@@ -71,7 +71,7 @@ impl IdleRanges {
         SpanSet::new(parts).into_spans()
     }
 
-    fn copy(&mut self, node: NodeId, page: RosterPage, touched: &mut BTreeSet<RangeId>) {
+    fn copy(&mut self, node: NodeId, page: RosterPage, touched: &mut BTreeSet<GroupId>) {
         if self.cursors.insert(node, page.cursor).is_some_and(|known| known.run != page.cursor.run) {
             touched.extend(self.entries.keys().filter(|(_, of)| *of == node).map(|(range, _)| *range));
             self.entries.retain(|(_, of), _| *of != node);
@@ -87,27 +87,27 @@ impl IdleRanges {
     }
 
     /// Decides anew whether a range has a confirmed report.
-    fn judge(&mut self, range: RangeId) {
-        if let Some(since) = self.confirmed.remove(&range)
-            && let Some(span) = self.spans_by_since.remove(&(since, range))
+    fn judge(&mut self, group: GroupId) {
+        if let Some(since) = self.confirmed.remove(&group)
+            && let Some(span) = self.spans_by_since.remove(&(since, group))
         {
             self.add_edges(&span, -1);
         }
-        let found = self.confirmed_report(range).map(|report| (report.since, report.span.clone()));
+        let found = self.confirmed_report(group).map(|report| (report.since, report.span.clone()));
         if let Some((since, span)) = found {
             self.add_edges(&span, 1);
-            self.confirmed.insert(range, since);
-            self.spans_by_since.insert((since, range), span);
+            self.confirmed.insert(group, since);
+            self.spans_by_since.insert((since, group), span);
         }
     }
 
     /// NW3: the leader and a majority of its voters have answered with its term.
-    fn confirmed_report(&self, range: RangeId) -> Option<&IdleReport> {
-        for ((_, leader), entry) in self.entries.range((range, NodeId(0))..=(range, NodeId(u64::MAX))) {
+    fn confirmed_report(&self, group: GroupId) -> Option<&IdleReport> {
+        for ((_, leader), entry) in self.entries.range((group, NodeId(0))..=(group, NodeId(u64::MAX))) {
             let Some(report) = entry.idle.as_deref() else { continue };
             let agrees = |node: NodeId| {
                 self.present.contains(&node)
-                    && self.entries.get(&(range, node)).is_some_and(|entry| entry.term == Some(report.term))
+                    && self.entries.get(&(group, node)).is_some_and(|entry| entry.term == Some(report.term))
             };
             let agreeing = report.voters.iter().filter(|node| agrees(**node)).count();
             if agrees(*leader) && (2 * agreeing > report.voters.len() || planted::on(Bug::IdleWithoutQuorum))
@@ -138,18 +138,18 @@ mod tests {
         Span::new(Key::from(first.to_be_bytes().to_vec()), Key::from(end.to_be_bytes().to_vec()))
     }
 
-    fn follower(range: u64, term: u64) -> (RangeId, RosterEntry) {
-        (RangeId(range), RosterEntry { term: Some(term), idle: None })
+    fn follower(range: u64, term: u64) -> (GroupId, RosterEntry) {
+        (GroupId(range), RosterEntry { term: Some(term), idle: None })
     }
 
-    fn leader(range: u64, since: u64) -> (RangeId, RosterEntry) {
+    fn leader(range: u64, since: u64) -> (GroupId, RosterEntry) {
         let voters = vec![NodeId(1), NodeId(2), NodeId(3)];
         let report =
             IdleReport { term: 1, voters, span: span(range, range + 1), since: Timestamp::new(since, 0) };
-        (RangeId(range), RosterEntry { term: Some(1), idle: Some(Box::new(report)) })
+        (GroupId(range), RosterEntry { term: Some(1), idle: Some(Box::new(report)) })
     }
 
-    fn answer(node: u64, entries: Vec<(RangeId, RosterEntry)>) -> (NodeId, Vec<RosterPage>) {
+    fn answer(node: u64, entries: Vec<(GroupId, RosterEntry)>) -> (NodeId, Vec<RosterPage>) {
         (NodeId(node), vec![RosterPage { cursor: RosterCursor::default(), entries, is_last: true }])
     }
 

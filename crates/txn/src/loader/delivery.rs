@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use base::{Key, RangeId, Timestamp, TxnId};
+use base::{GroupId, Key, Timestamp, TxnId};
 use proto::{Block, BlockBuilder, BoxFuture, Chunk, ExistingKeys, KvError, LoadRequest, Request, Response};
 
 use super::{LOAD_DEADLINE, LoadError, LoadGuard, LoadOptions};
@@ -86,7 +86,7 @@ impl Delivery {
             }
             // The check has become too old. The next send has a new one.
             KvError::Conflict { .. } | KvError::DeadlinePassed { .. } | KvError::BelowGcThreshold { .. } => {
-                KvError::Unavailable { range: RangeId(0), why: format!("a block was refused: {error}") }
+                KvError::Unavailable { range: GroupId(0), why: format!("a block was refused: {error}") }
             }
             error => error,
         };

@@ -4,7 +4,7 @@ use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::RangeId;
+use base::GroupId;
 use hybrid_clock::Clock;
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, Request, Response, TxnRecord};
@@ -42,7 +42,7 @@ impl KvSender for Wire {
                 discriminant(lost) == discriminant(&request) && lost.route_key() == request.route_key()
             };
             if self.lost.lock().iter().any(is_same) {
-                return Err(KvError::Unavailable { range: RangeId(1), why: "no leaseholder".into() });
+                return Err(KvError::Unavailable { range: GroupId(1), why: "no leaseholder".into() });
             }
             self.lost.lock().push(request.clone());
             if fate == Fate::Unanswered {

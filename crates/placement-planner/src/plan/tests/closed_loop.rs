@@ -66,7 +66,7 @@ fn share(range: &RangeView) -> f64 {
 impl Model {
     fn new(nodes: usize, cores: f64, seed: u64) -> Model {
         let mut view = cluster(&vec![""; nodes], Vec::new());
-        view.ranges.insert(RangeId(1), range(&[1, 2, 3], 1, 0));
+        view.ranges.insert(GroupId(1), range(&[1, 2, 3], 1, 0));
         let (trials, now, rng) = (Trials::default(), Instant::now(), Rng::new(seed));
         Model { view, trials, now, rng, cores, is_shared: false, is_locked: false, changes: Vec::new() }
     }
@@ -152,7 +152,7 @@ impl Model {
             }
             for division in view.divisions() {
                 self.changes.push(view.targets[0].reason);
-                divide(&mut self.view, division, RangeId(1 + self.changes.len() as u64));
+                divide(&mut self.view, division, GroupId(1 + self.changes.len() as u64));
             }
         }
         self.rate(work)
@@ -183,7 +183,7 @@ fn background_work_leaves_no_node_without_a_part() {
         node.usage.used += 0.3 * model.cores;
         node.usage.utilization += 0.3;
     }
-    let profiles = BTreeMap::from([(RangeId(1), model.profile(&view.ranges[&RangeId(1)], UPDATES))]);
+    let profiles = BTreeMap::from([(GroupId(1), model.profile(&view.ranges[&GroupId(1)], UPDATES))]);
     let targets = relief::propose(&view, &profiles, &BTreeSet::new());
     assert_eq!(targets.iter().map(|target| target.leader).collect::<BTreeSet<_>>().len(), 9, "{targets:?}");
 }
@@ -266,7 +266,7 @@ fn a_trial_keeps_to_the_zone() {
     for (id, seen) in &mut model.view.nodes {
         *seen = node(if id.0 <= 6 { "region=eu" } else { "region=us" });
     }
-    let first = model.view.ranges.get_mut(&RangeId(1)).expect("a range");
+    let first = model.view.ranges.get_mut(&GroupId(1)).expect("a range");
     first.zone = Arc::new(zone(&[("constraints", "[+region=eu]")]));
     model.run(READS, 120);
     let used: BTreeSet<NodeId> = model.view.ranges.values().flat_map(|range| range.voters.clone()).collect();
@@ -277,7 +277,7 @@ fn a_trial_keeps_to_the_zone() {
 fn a_group_is_gathered_only_on_a_node_with_room() {
     for (used, moves) in [(0.3, 1), (0.6, 0)] {
         let cost = Some(Cost { lead: 0.2, is_hot: true, ..Cost::default() });
-        let member = |leader| RangeView { group: Some(RangeId(1)), cost, ..range(&[1, 2, 3], leader, 0) };
+        let member = |leader| RangeView { group: Some(GroupId(1)), cost, ..range(&[1, 2, 3], leader, 0) };
         let mut view = View { is_measured: true, ..cluster(&[""; 3], vec![member(1), member(2)]) };
         for node in view.nodes.values_mut() {
             node.usage = Usage { cores: 1.0, used, utilization: used, commits: 0.0 };

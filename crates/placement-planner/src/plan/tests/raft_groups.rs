@@ -36,7 +36,7 @@ impl Planner {
 
     /// The ids of the ranges that leave, and of the groups that are split or halved.
     fn advise(&mut self, ties: &[(u64, u64, f64)]) -> Vec<u64> {
-        let ties = Ties(ties.iter().map(|(a, b, rate)| ((RangeId(*a), RangeId(*b)), *rate)).collect());
+        let ties = Ties(ties.iter().map(|(a, b, rate)| ((GroupId(*a), GroupId(*b)), *rate)).collect());
         self.view.joins.clear();
         let advice = self.regrouping.advise(&mut self.view, (&self.zones, &ties), IDLE_AFTER, self.now);
         let divided = advice.divisions.iter().map(|division| division.range.0);
@@ -49,21 +49,21 @@ impl Planner {
     }
 
     fn host(&mut self) -> &mut RangeView {
-        self.view.ranges.get_mut(&RangeId(2)).unwrap()
+        self.view.ranges.get_mut(&GroupId(2)).unwrap()
     }
 
     /// Makes the ranges 3 and 4 guests of 2.
     fn grouped() -> Planner {
         let mut planner = Planner::new(&[1; 4]);
-        let descriptor = |id: RangeId, range: &RangeView| RangeDescriptor {
+        let descriptor = |id: GroupId, range: &RangeView| RangeDescriptor {
             id,
             span: range.span.clone(),
             replicas: Vec::new(),
             generation: 1,
             raft_group: None,
         };
-        let mut group = descriptor(RangeId(2), planner.host());
-        for id in [3, 4].map(RangeId) {
+        let mut group = descriptor(GroupId(2), planner.host());
+        for id in [3, 4].map(GroupId) {
             group = group.joined(&descriptor(id, &planner.view.ranges.remove(&id).unwrap()));
         }
         planner.host().guests = group.guests().cloned().collect();
@@ -126,7 +126,7 @@ fn without_rebalancing_only_groups_on_the_same_nodes_join() {
     let mut draft = Draft::new(&planner.view);
     draft.join_raft_groups(&planner.view, false);
     let moves: Vec<_> = draft.moves.into_iter().map(|step| (step.range, step.change)).collect();
-    assert_eq!(moves, [(RangeId(2), Change::Join { right: RangeId(3), generation: 1 })]);
+    assert_eq!(moves, [(GroupId(2), Change::Join { right: GroupId(3), generation: 1 })]);
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn replicas_that_have_come_for_a_join_do_not_move_back_for_sizes_while_the_leade
     let mut moves = |ties: &[(u64, u64, f64)]| {
         planner.advise(ties);
         let mut draft = Draft::new(&planner.view);
-        draft.free.remove(&RangeId(1));
+        draft.free.remove(&GroupId(1));
         draft.join_raft_groups(&planner.view, true);
         draft.even_out_sizes();
         draft.moves.iter().map(|step| step.reason).collect::<Vec<_>>()
@@ -150,7 +150,7 @@ fn replicas_that_have_come_for_a_join_do_not_move_back_for_sizes_while_the_leade
 #[test]
 fn ranges_with_clients_at_different_nodes_stay_apart() {
     let mut planner = Planner::new(&[2, 3, 1]);
-    for id in [2, 3].map(RangeId) {
+    for id in [2, 3].map(GroupId) {
         let range = planner.view.ranges.get_mut(&id).unwrap();
         (range.load.requests, range.is_with_clients, range.moved_recently) = (200.0, true, true);
     }
@@ -161,7 +161,7 @@ fn ranges_with_clients_at_different_nodes_stay_apart() {
 fn the_pause_after_a_failed_join_doubles() {
     let mut planner = Planner::new(&[1, 1]);
     for seconds in [5, 10, 20] {
-        planner.regrouping.join_has_failed(RangeId(3), planner.now);
+        planner.regrouping.join_has_failed(GroupId(3), planner.now);
         planner.now += Duration::from_secs(seconds - 1);
         assert!(planner.joins(&[(2, 3, 10.0)]).is_empty());
         planner.now += Duration::from_secs(1);

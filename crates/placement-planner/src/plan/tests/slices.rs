@@ -12,9 +12,9 @@ use crate::slices::Slicer;
 fn full_cluster(nodes: usize, hot: RangeView) -> View {
     let cost = Some(Cost { lead: 0.85, writes: 0.6, divided: 0.0, is_hot: true });
     let mut view = View { is_measured: true, shares_groups: true, ..cluster(&vec![""; nodes], Vec::new()) };
-    view.ranges.insert(RangeId(1), RangeView { cost, ..hot });
+    view.ranges.insert(GroupId(1), RangeView { cost, ..hot });
     for (id, node) in &mut view.nodes {
-        let used = 0.15 + view.ranges[&RangeId(1)].cost_at(*id);
+        let used = 0.15 + view.ranges[&GroupId(1)].cost_at(*id);
         node.usage = Usage { cores: 1.0, used, utilization: used, commits: 100.0 };
     }
     view
@@ -37,7 +37,7 @@ fn slicer(range: &RangeView, is_one_tenant: bool) -> Slicer {
 }
 
 fn propose(view: &View, is_one_tenant: bool) -> Vec<Target> {
-    let slicers = BTreeMap::from([(RangeId(1), slicer(&view.ranges[&RangeId(1)], is_one_tenant))]);
+    let slicers = BTreeMap::from([(GroupId(1), slicer(&view.ranges[&GroupId(1)], is_one_tenant))]);
     relief::propose(view, &slicers, &BTreeSet::new())
 }
 
@@ -49,7 +49,7 @@ fn reach(view: &mut View, targets: Vec<Target>) -> u64 {
         plan(view).iter().filter(|step| step.reason.is_trial()).for_each(|step| execute(view, step));
         for division in view.divisions() {
             divisions += 1;
-            divide(view, division, RangeId(100 + divisions));
+            divide(view, division, GroupId(100 + divisions));
         }
         if view.distance(&view.targets) == 0 {
             return divisions;
@@ -58,7 +58,7 @@ fn reach(view: &mut View, targets: Vec<Target>) -> u64 {
     panic!("the targets are not reached: {view:?}");
 }
 
-fn group_of(view: &View, key: &Key) -> RangeId {
+fn group_of(view: &View, key: &Key) -> GroupId {
     *view.ranges.iter().find(|(_, range)| range.keys().contains(key.as_bytes())).expect("a range").0
 }
 
@@ -73,11 +73,11 @@ fn group() -> RangeView {
 #[test]
 fn the_tenants_of_one_range_are_spread_over_nine_nodes_and_can_come_back() {
     let mut view = full_cluster(9, range(&[1, 2, 3], 1, 0));
-    let (before, targets) = (Target::of(&view.ranges[&RangeId(1)], Reason::Undo), propose(&view, true));
+    let (before, targets) = (Target::of(&view.ranges[&GroupId(1)], Reason::Undo), propose(&view, true));
     assert!(targets.iter().map(|target| target.leader).collect::<BTreeSet<_>>().len() >= 8, "{targets:?}");
     let count = targets.len();
     assert_eq!(reach(&mut view, targets) as usize + 1, count, "each group costs one command");
-    assert_eq!(view.ranges[&RangeId(1)].keys(), Span::new(Key::MIN, catalog::keys::first_row()).into());
+    assert_eq!(view.ranges[&GroupId(1)].keys(), Span::new(Key::MIN, catalog::keys::first_row()).into());
     for tenant in 0..180 {
         let keys = [key(1, &[tenant]), key(2, &[tenant, 0]), key(3, &[tenant, 1 << 30])];
         assert!(keys.iter().all(|other| group_of(&view, other) == group_of(&view, &keys[0])), "{tenant}");

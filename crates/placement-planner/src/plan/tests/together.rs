@@ -7,7 +7,7 @@ use crate::ties::Ties;
 /// A range of a group, with replicas on the first three nodes.
 fn member(group: u64, leader: u64, requests: f64) -> RangeView {
     let load = RangeLoad { requests, ..RangeLoad::default() };
-    RangeView { group: Some(RangeId(group)), load, ..range(&[1, 2, 3], leader, 0) }
+    RangeView { group: Some(GroupId(group)), load, ..range(&[1, 2, 3], leader, 0) }
 }
 
 fn leaders(view: &View) -> Vec<u64> {
@@ -54,14 +54,14 @@ fn a_group_follows_a_range_that_cannot_move() {
         assert_eq!(settled(&places, vec![fixed, member(1, 1, 10.0), member(1, 1, 10.0)]), [3; 3]);
     }
     let mut view = cluster(&places, [3, 1, 1].map(|leader| member(1, leader, 10.0)).to_vec());
-    view.ranges.get_mut(&RangeId(1)).expect("the first range").span.start = Key::MIN;
+    view.ranges.get_mut(&GroupId(1)).expect("the first range").span.start = Key::MIN;
     settle(&mut view);
     assert_eq!(leaders(&view), [3; 3]);
 }
 
 #[test]
 fn a_group_without_a_common_node_has_few_leaseholders() {
-    let far = |leader| RangeView { group: Some(RangeId(1)), ..range(&[4, 5, 6], leader, 0) };
+    let far = |leader| RangeView { group: Some(GroupId(1)), ..range(&[4, 5, 6], leader, 0) };
     let led = settled(&[""; 6], vec![member(1, 1, 0.0), member(1, 2, 0.0), far(4), far(5)]);
     assert!(led[0] == led[1] && led[2] == led[3], "{led:?}");
 }
@@ -98,10 +98,10 @@ fn a_range_does_not_leave_its_group_for_a_merge() {
 fn grouped(loads: &[f64], ties: &[(u64, u64, f64)], before: Option<&[u64]>) -> Vec<u64> {
     let ranges = (0..).zip(loads).map(|(n, requests)| member(0, n % 3 + 1, *requests)).collect();
     let view = cluster(&[""; 3], ranges);
-    let ties = Ties(ties.iter().map(|(a, b, rate)| ((RangeId(*a), RangeId(*b)), *rate)).collect());
+    let ties = Ties(ties.iter().map(|(a, b, rate)| ((GroupId(*a), GroupId(*b)), *rate)).collect());
     let before: Option<Groups> = before.map(|names| {
         let named = (1..).zip(names).filter(|(_, name)| **name > 0);
-        named.map(|(id, name)| (RangeId(id), RangeId(*name))).collect()
+        named.map(|(id, name)| (GroupId(id), GroupId(*name))).collect()
     });
     let groups = assign(&view, &ties, before.as_ref());
     assert_eq!(assign(&view, &ties, Some(&groups)), groups, "the same ties give the same groups again");

@@ -7,7 +7,7 @@ mod colocated;
 
 use std::sync::Arc;
 
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 use bytes::Bytes;
 use datum::Batch;
 use proto::{
@@ -61,11 +61,11 @@ pub(crate) async fn answer_closed(
     reader: Reader,
     request: BatchRequest,
     settings: &Settings,
-    range: RangeId,
+    group: GroupId,
 ) -> Response {
     let (at, source) = (read_at(&request.read), Source { reader: reader.fork(), leaseholder: None });
     let values = values(reader, &request, at, settings).await;
-    let pages = pages(source, &request, at, settings, range).await;
+    let pages = pages(source, &request, at, settings, group).await;
     Response::Batch(BatchResponse { values, pages, ..BatchResponse::default() })
 }
 
@@ -149,9 +149,9 @@ async fn pages(
     request: &BatchRequest,
     at: ReadAt,
     settings: &Settings,
-    range: RangeId,
+    group: GroupId,
 ) -> Vec<BatchAnswer<BatchPage>> {
-    let mut reading = Reading { request, at, settings, range, budget: Budget::of(request) };
+    let mut reading = Reading { request, at, settings, group, budget: Budget::of(request) };
     let mut pages = Vec::new();
     for scan in &request.scans {
         let mut shared = source.fork();
@@ -182,7 +182,7 @@ struct Reading<'a> {
     request: &'a BatchRequest,
     at: ReadAt,
     settings: &'a Settings,
-    range: RangeId,
+    group: GroupId,
     budget: Budget,
 }
 
@@ -212,7 +212,7 @@ impl Reading<'_> {
             program: scan.program.clone(),
             read: self.request.read.clone(),
         };
-        let mut pass = Pass::new(&source, &first, &first.span, self.at, self.settings, self.range)?;
+        let mut pass = Pass::new(&source, &first, &first.span, self.at, self.settings, self.group)?;
         let (rows_max, page_bytes) = (pass.rows_left, pass.byte_limit.min(self.request.bytes_max));
         let factor = if scan.table.is_some() { ROW_FACTOR } else { 1 };
         let mut outcomes = Vec::with_capacity(spans.len());
@@ -222,7 +222,7 @@ impl Reading<'_> {
                     break;
                 }
                 let scanner = source.reader.scan(&spans[position], scan.reverse, self.at);
-                pass.scanner = scanner.map_err(|e| e.into_kv(self.range))?.with_intents_max(1);
+                pass.scanner = scanner.map_err(|e| e.into_kv(self.group))?.with_intents_max(1);
                 pass.span = spans[position].clone();
             }
             let bytes = pass.bytes();

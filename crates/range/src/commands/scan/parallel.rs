@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use base::env::Env;
 use base::interrupt::{Interrupt, watching};
-use base::{RangeId, Span};
+use base::{GroupId, Span};
 use proto::{KvError, ScanRequest, ScanResponse, ScanRows};
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
@@ -123,7 +123,7 @@ struct Job {
     request: ScanRequest,
     at: ReadAt,
     settings: Settings,
-    range: RangeId,
+    group: GroupId,
     parts: Vec<Span>,
     /// The next part to read.
     next: AtomicUsize,
@@ -154,7 +154,7 @@ impl Team {
         rest: &Span,
         at: ReadAt,
         settings: &Settings,
-        range: RangeId,
+        group: GroupId,
     ) -> Result<Option<Team>, KvError> {
         let Some(ScanHelpers { env, idle }) = &settings.scan_helpers else { return Ok(None) };
         let mut helpers: Vec<_> =
@@ -163,7 +163,7 @@ impl Team {
             return Ok(None);
         }
         let count = (helpers.len() + 1) * PARTS_PER_THREAD;
-        let parts = divide(engine, &**source.reader.snapshot(), rest, count).map_err(|e| e.into_kv(range))?;
+        let parts = divide(engine, &**source.reader.snapshot(), rest, count).map_err(|e| e.into_kv(group))?;
         if parts.len() < 2 {
             return Ok(None);
         }
@@ -172,7 +172,7 @@ impl Team {
             request: request.clone(),
             at,
             settings: settings.clone(),
-            range,
+            group,
             next: AtomicUsize::new(0),
             needed: AtomicUsize::new(parts.len()),
             bytes: AtomicU64::new(0),
@@ -209,7 +209,7 @@ impl Team {
         let mut answers = worker.answers;
         for helper in helpers {
             let lost =
-                |e| KvError::Unavailable { range: job.range, why: format!("a part of a scan was lost: {e}") };
+                |e| KvError::Unavailable { range: job.group, why: format!("a part of a scan was lost: {e}") };
             answers.extend(helper.await.map_err(lost)?);
         }
         job.join(rows, begun.examined, answers)
@@ -296,7 +296,7 @@ impl Worker {
             None => {
                 let Some(part) = job.claim() else { return false };
                 let span = &job.parts[part];
-                (part, Pass::new(&self.source, &job.request, span, job.at, &job.settings, job.range))
+                (part, Pass::new(&self.source, &job.request, span, job.at, &job.settings, job.group))
             }
         };
         let answer = match pass.and_then(|mut pass| Ok((pass.turn()?, pass))) {

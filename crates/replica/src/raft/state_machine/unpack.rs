@@ -64,7 +64,7 @@ impl StateMachine {
         base::sometimes!("a packed command was applied");
         let place = self.unpacked.iter().position(|(number, _)| *number == command.number);
         let writes = place.map(|place| self.unpacked.swap_remove(place).1);
-        base::check_invariant!(writes.is_some(), "T3a: {} lacks an intent that its log resolves", self.range)
+        base::check_invariant!(writes.is_some(), "T3a: {} lacks an intent that its log resolves", self.group)
             .map_err(io::Error::other)?;
         writes.ok_or_else(|| self.corrupt("an intent is missing"))
     }

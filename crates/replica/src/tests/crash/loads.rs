@@ -1,6 +1,6 @@
 //! Crashes at every call around loads. A block is durable before the entries in front of it are (IN4, IN5).
 
-use base::{Key, RangeId, Span, Timestamp, TxnId};
+use base::{GroupId, Key, Span, Timestamp, TxnId};
 use proto::{BlockBuilder, ClearSpanRequest, ExistingKeys, LoadRequest, Request, Response};
 
 use super::{range_of, recording, split};
@@ -43,7 +43,7 @@ async fn first_wrong(bugs: Bugs) -> Option<String> {
     }
     store.begin_check(R1, CheckId::MAX).await.unwrap();
     let checksum = store.checksum(CheckId::MAX, Position::default(), false).await.unwrap();
-    split(&store, "m", RangeId(2)).await;
+    split(&store, "m", GroupId(2)).await;
     load(&store, 2).await;
     *recorder.acknowledged.lock() += 1;
     store.send(R1, commit(&["e"])).await.unwrap();

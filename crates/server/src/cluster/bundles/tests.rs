@@ -48,8 +48,8 @@ impl BundleSender for World {
     }
 }
 
-async fn evaluate(range: RangeId) -> Outcome {
-    let answer: Answer = match range.0 {
+async fn evaluate(group: GroupId) -> Outcome {
+    let answer: Answer = match group.0 {
         FULL => Err(KvError::DiskFull),
         STUCK => std::future::pending().await,
         WANTED => Ok(Response::Unlocked { wanted: true }),
@@ -60,7 +60,7 @@ async fn evaluate(range: RangeId) -> Outcome {
 
 impl World {
     async fn send(&self, (node, range, request): (NodeId, u64, Request)) -> String {
-        match self.bundler.send(self, node, RangeId(range), &request).await {
+        match self.bundler.send(self, node, GroupId(range), &request).await {
             None => "alone".to_owned(),
             Some(Ok(Response::Resolved(range))) => range.to_string(),
             Some(Ok(_)) => "wanted".to_owned(),

@@ -188,14 +188,14 @@ impl Choice<'_> {
 
 #[cfg(test)]
 mod tests {
-    use base::{RangeId, Span};
+    use base::{GroupId, Span};
     use proto::ReplicaDescriptor;
 
     use super::*;
 
     fn range(voters: &[u64]) -> RangeDescriptor {
         let replicas = voters.iter().map(|n| ReplicaDescriptor { node: NodeId(*n), voter: true }).collect();
-        RangeDescriptor { id: RangeId(1), span: Span::all(), replicas, generation: 1, raft_group: None }
+        RangeDescriptor { id: GroupId(1), span: Span::all(), replicas, generation: 1, raft_group: None }
     }
 
     /// One node per character: `+` is live, `~` is live but unfit, `>` is live and leaving, `-` is silent, `x` is lost.
@@ -346,7 +346,7 @@ mod tests {
     fn an_interrupted_removal_of_a_broken_replica_is_finished_before_it_is_added_again() {
         let replicas = (1..=3).map(|n| proto::ReplicaDescriptor { node: NodeId(n), voter: n != 1 }).collect();
         let range = RangeDescriptor {
-            id: base::RangeId(1),
+            id: base::GroupId(1),
             span: base::Span::all(),
             replicas,
             generation: 1,

@@ -9,7 +9,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::{Key, NodeId, RangeId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use proto::{RangeDescriptor, ReplicaDescriptor, SpanSet};
 use replica::lost_quorum::{Orders, Survivor, ended_groups, sort_out};
 
@@ -35,7 +35,7 @@ pub struct Plan {
     /// Above all known generations.
     generation: u64,
     /// Above all ids that are in use.
-    next_range: RangeId,
+    next_range: GroupId,
 }
 
 /// A range that continues on one survivor.
@@ -55,7 +55,7 @@ pub struct KeptRange {
 #[derive(Debug)]
 pub struct Empty {
     /// Its id.
-    pub range: RangeId,
+    pub range: GroupId,
     /// Its node.
     pub node: NodeId,
     /// Its keys.
@@ -83,7 +83,7 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
         empty: Vec::new(),
         untouched: 0,
         generation: all().map(|range| range.generation).max().unwrap_or(0) + 1,
-        next_range: RangeId(all().map(|range| range.id.0).max().unwrap_or(0) + RANGE_IDS_SKIPPED),
+        next_range: GroupId(all().map(|range| range.id.0).max().unwrap_or(0) + RANGE_IDS_SKIPPED),
     };
     let (ranges, ended) = choose(survivors);
     let parts = sort_out(ranges.iter().map(|range| range.descriptor).chain(ended.iter().copied())).0;
@@ -94,7 +94,7 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
     }
     // A range keeps its first key as long as it exists, so each of these keys is still a boundary.
     let ends = parts.iter().skip(1).map(|next| next.span.start.clone()).chain([Key::MAX]);
-    let mut keys: BTreeMap<RangeId, Vec<Span>> = BTreeMap::new();
+    let mut keys: BTreeMap<GroupId, Vec<Span>> = BTreeMap::new();
     for (part, next) in parts.iter().zip(ends) {
         let end = part.span.end.clone().min(next.clone());
         keys.entry(part.id).or_default().push(Span::new(part.span.start.clone(), end.clone()));
@@ -129,7 +129,7 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
 
 /// The Raft groups with survivors, in key order, and those that have ended.
 fn choose(survivors: &Survivors) -> (Vec<SurvivingRange<'_>>, Vec<&RangeDescriptor>) {
-    let mut by_range: BTreeMap<RangeId, Replicas<'_>> = BTreeMap::new();
+    let mut by_range: BTreeMap<GroupId, Replicas<'_>> = BTreeMap::new();
     for (node, replicas) in survivors {
         for replica in replicas {
             by_range.entry(replica.applied.id).or_default().push((*node, replica));
@@ -155,7 +155,7 @@ fn choose(survivors: &Survivors) -> (Vec<SurvivingRange<'_>>, Vec<&RangeDescript
 /// How a Raft group continues, if the others are kept on these nodes.
 fn surviving<'a>(
     mut replicas: Replicas<'a>,
-    kept_at: &BTreeMap<RangeId, NodeId>,
+    kept_at: &BTreeMap<GroupId, NodeId>,
 ) -> Option<SurvivingRange<'a>> {
     replicas.retain(|(node, replica)| replica.parent.is_none_or(|parent| kept_at.get(&parent) == Some(node)));
     let rank = |(node, replica): &(NodeId, &Survivor)| {
@@ -180,7 +180,7 @@ fn can_elect(replicas: &Replicas<'_>) -> bool {
 
 /// A survivor on which no replica will have any of these keys. The deletion of such a replica would delete them too.
 fn free_node(survivors: &Survivors, ranges: &[SurvivingRange<'_>], span: &Span) -> Option<NodeId> {
-    let is_kept = |node: NodeId, id: RangeId| {
+    let is_kept = |node: NodeId, id: GroupId| {
         ranges.iter().any(|range| range.descriptor.id == id && range.chosen.is_some_and(|(at, _)| at == node))
     };
     let is_free = |node: NodeId, replicas: &[Survivor]| {

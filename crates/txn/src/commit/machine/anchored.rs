@@ -4,7 +4,7 @@
 //! Otherwise these reads need a c first, and other commits on the rows would overtake it all the time. So the rows are
 //! locked from before the choice of c until the command is evaluated. No write to a log lies in between.
 
-use base::{Key, RangeId, Timestamp};
+use base::{GroupId, Key, Timestamp};
 use proto::{CommitRecord, KvError, Response};
 
 use super::{Machine, State};
@@ -60,7 +60,7 @@ impl Machine {
             Err(KvError::LockNotAvailable { .. }) => self.replan(|fresh_id| Replan::Ranges { fresh_id }),
             // A lock decides nothing, so its outcome cannot be unknown.
             Err(KvError::Unknown(why)) => {
-                self.again_or_fail(Sent::Lock, KvError::Unavailable { range: RangeId(0), why });
+                self.again_or_fail(Sent::Lock, KvError::Unavailable { range: GroupId(0), why });
             }
             Err(error) => self.again_or_fail(Sent::Lock, error),
         }

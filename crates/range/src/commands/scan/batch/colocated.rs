@@ -65,10 +65,10 @@ impl Reading<'_> {
                 program: Some(Arc::new(program)),
                 read: self.request.read.clone(),
             };
-            let mut pass = Pass::new(&source, &request, span, self.at, self.settings, self.range)?;
+            let mut pass = Pass::new(&source, &request, span, self.at, self.settings, self.group)?;
             for part in &scan.spans {
                 let scanner = source.reader.scan(part, false, self.at);
-                pass.scanner = scanner.map_err(|e| e.into_kv(self.range))?.with_intents_max(1);
+                pass.scanner = scanner.map_err(|e| e.into_kv(self.group))?.with_intents_max(1);
                 pass.span = part.clone();
                 let rest = self.run(&mut pass).await?;
                 if rest.is_some() || pass.bytes() >= pass.byte_limit {

@@ -84,7 +84,7 @@ pub fn best_voters(
 
 #[cfg(test)]
 mod tests {
-    use base::{RangeId, Span};
+    use base::{GroupId, Span};
     use placement_planner::Locality;
     use proto::ReplicaDescriptor;
 
@@ -105,7 +105,7 @@ mod tests {
 
     fn range(voters: impl IntoIterator<Item = NodeId>) -> RangeDescriptor {
         let replicas = voters.into_iter().map(|node| ReplicaDescriptor { node, voter: true }).collect();
-        RangeDescriptor { id: RangeId(1), span: Span::all(), replicas, generation: 1, raft_group: None }
+        RangeDescriptor { id: GroupId(1), span: Span::all(), replicas, generation: 1, raft_group: None }
     }
 
     /// The regions of the voters and of the non-voters of a range that began on the first three nodes.

@@ -8,7 +8,7 @@ fn replica(id: u64, keys: &str, voters: &str, (term, index): (u64, u64)) -> Surv
     let set = |digits: &str| digits.bytes().map(|digit| NodeId(u64::from(digit - b'0'))).collect();
     let span = Span::new(key(0, Key::MIN), key(1, Key::MAX));
     let descriptor =
-        RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: index, raft_group: None };
+        RangeDescriptor { id: GroupId(id), span, replicas: Vec::new(), generation: index, raft_group: None };
     Survivor {
         applied: descriptor.clone(),
         applied_index: index,
@@ -81,7 +81,7 @@ fn a_split_in_a_log_counts_only_where_that_log_is_kept() {
     let split = |voters, last| {
         let parent =
             Survivor { applied: replica(1, "__", voters, (1, 2)).applied, ..replica(1, "_m", voters, last) };
-        vec![parent, Survivor { parent: Some(RangeId(1)), ..replica(2, "m_", voters, (0, 0)) }]
+        vec![parent, Survivor { parent: Some(GroupId(1)), ..replica(2, "m_", voters, (0, 0)) }]
     };
     assert_eq!(planned([split("189", (1, 5))]).unwrap(), ["keep 1 _m, keep 2 m_"]);
     let overwritten = vec![replica(1, "__", "12789", (2, 5))];
