@@ -1,7 +1,7 @@
 //! Decides where ranges begin and end, which of them share a Raft group, and which nodes have them.
 //!
 //! ```text
-//!   usage, ties ──► cost ──► groups, raft_groups, trials ──► plan ──► queue
+//!   usage, ties ──► cost ──► cohorts, raft_groups, trials ──► plan ──► queue
 //!                                                 │           └──► fit: do these places suit the zone?
 //!                                                 └──► slices, cuts, shards, system_keys: where may a range be cut?
 //! ```
@@ -9,11 +9,11 @@
 //! docs/internals/placement.md has the rules.
 
 pub mod alignment;
+pub mod cohorts;
 pub mod cost;
 pub mod cuts;
 pub mod fit;
 pub mod forced_regrouping;
-pub mod groups;
 mod locality;
 pub mod plan;
 pub mod planted;

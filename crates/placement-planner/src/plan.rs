@@ -7,7 +7,7 @@
 //! 3. A range is led where its zone prefers, and where its requests come from.
 //! 4. No node is overloaded ([`Capacity`]), and ranges reach the targets of a trial ([`crate::trials`]).
 //! 5. The ranges that transactions use together share a Raft group ([`crate::raft_groups`]), or at least one node leads
-//!    them ([`crate::groups`]).
+//!    them ([`crate::cohorts`]).
 //! 6. All nodes lead about the same load.
 //! 7. Small and quiet neighbours are one range. The ranges of one shard stay together.
 //! 8. All nodes store about the same amount of data.
@@ -30,7 +30,7 @@ mod together;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use base::{NodeId, GroupId, Span};
+use base::{GroupId, NodeId, Span};
 use catalog::zone::Zone;
 use proto::{RangeDescriptor, RangeLoad, SpanSet};
 use serde::{Deserialize, Serialize};
@@ -65,7 +65,7 @@ pub fn plan(view: &View) -> Vec<Move> {
     draft.join_raft_groups(view, REBALANCES.get());
     let rebalances = view.complete && REBALANCES.get();
     if rebalances {
-        draft.gather_groups();
+        draft.gather_cohorts();
         draft.even_out_load();
     }
     if view.complete && MERGES.get() {
@@ -109,7 +109,7 @@ pub struct View {
     pub queued_max: usize,
 }
 
-/// How much load one node may lead for the sake of groups.
+/// How much load one node may lead for the sake of cohorts.
 #[derive(Clone, Copy, Debug)]
 pub struct Capacity {
     /// Ranges are brought together up to this load.
@@ -187,11 +187,11 @@ pub struct RangeView {
     pub quiet: bool,
     /// It may be merged into its left neighbour.
     pub mergeable: bool,
-    /// Transactions use it together with the other ranges of this group.
-    pub group: Option<GroupId>,
+    /// Transactions use it together with the other ranges of this cohort.
+    pub cohort: Option<GroupId>,
     /// Most of its requests come from the node of its leaseholder.
     pub is_with_clients: bool,
-    /// It is busy or in a group, and its leadership has moved a short time ago.
+    /// It is busy or in a cohort, and its leadership has moved a short time ago.
     pub moved_recently: bool,
     /// It belongs to this trial or to a recent one.
     pub is_tried: bool,
@@ -313,7 +313,7 @@ pub enum Reason {
     Clients,
     /// One node has more load than another.
     Load,
-    /// The other node leads ranges of its group. Only since cluster version 6, because there are no groups before.
+    /// The other node leads ranges of its cohort. Only since cluster version 6, because there are no cohorts before.
     Together,
     /// A node lacks CPU time. This and the next two only since cluster version 7, because there are no trials before.
     Full,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use base::{Key, NodeId, GroupId};
+use base::{GroupId, Key, NodeId};
 
 use super::draft::Draft;
 use super::{Change, RangeView, Reason};
@@ -111,13 +111,13 @@ impl Draft<'_> {
         while self.can_transfer() {
             let can = |range: &RangeView, to| !must_stay(range) && self.may_lead(range, to);
             let to_voter = |range: &RangeView, to| range.voters.contains(&to) && can(range, to);
-            let mut whole = self.busy_ranges(|range| range.group.is_none());
+            let mut whole = self.busy_ranges(|range| range.cohort.is_none());
             whole.extend(self.movable_parties());
-            // GR5: if nothing else helps, an overloaded node gives away parts of groups.
+            // GR5: if nothing else helps, an overloaded node gives away parts of cohorts.
             let led = self.led(load);
             let is_overloaded =
                 |node: NodeId| led.get(&node).is_some_and(|has| *has > self.capacity.overload);
-            let single = self.busy_ranges(|range| range.group.is_none() || is_overloaded(range.leader));
+            let single = self.busy_ranges(|range| range.cohort.is_none() || is_overloaded(range.leader));
             let best = self.best_transfer(&whole, load, slack, to_voter);
             let best = best.or_else(|| self.best_transfer(&single, load, slack, to_voter));
             if let Some((ids, to)) = best {
@@ -143,7 +143,7 @@ impl Draft<'_> {
         parties
     }
 
-    /// As [`Draft::even_out_leaders`], for ranges in groups.
+    /// As [`Draft::even_out_leaders`], for ranges in cohorts.
     pub(super) fn even_out_parties(&mut self) {
         while self.can_transfer_quiet() {
             let can = |range: &RangeView, to| {
@@ -175,7 +175,7 @@ impl Draft<'_> {
         let mut movable: BTreeMap<(NodeId, NodeId), VecDeque<GroupId>> = BTreeMap::new();
         if led.values().any(|count| is_uneven(*count, least)) {
             let can_move = |range: &RangeView| {
-                !range.is_busy() && !must_stay(range) && !is_planner(range) && range.group.is_none()
+                !range.is_busy() && !must_stay(range) && !is_planner(range) && range.cohort.is_none()
             };
             for (id, range) in self.free_ranges().filter(|(_, range)| can_move(range)) {
                 for to in range.voters.iter().filter(|to| self.may_lead(range, **to)) {

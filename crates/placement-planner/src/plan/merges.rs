@@ -68,8 +68,8 @@ impl Draft<'_> {
         // The smaller range moves, but never the first one: the next planner would not know why, and move it back.
         let left_moves = left.bytes < right.bytes && !is_planner(left);
         let (id, range, other) = if left_moves { (left_id, left, right) } else { (right_id, right, left) };
-        if range.group.is_some() && (range.leader != other.leader || range.voters != other.voters) {
-            // GR4: it would leave its group, and be brought back.
+        if range.cohort.is_some() && (range.leader != other.leader || range.voters != other.voters) {
+            // GR4: it would leave its cohort, and be brought back.
             return None;
         }
         if !range.non_voters.iter().all(|node| self.nodes.get(node).is_some_and(|node| node.live)) {

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use base::{NodeId, GroupId};
+use base::{GroupId, NodeId};
 
 use super::draft::{Draft, REPLICA_COST, weight};
 use super::{Change, RangeView, Reason};
@@ -98,7 +98,7 @@ impl Draft<'_> {
                 weight(range) + slack < more
                     && !self.joining.contains(id)
                     && (is_clear || !self.is_moving())
-                    && !((range.is_busy() || range.group.is_some()) && range.leader == from)
+                    && !((range.is_busy() || range.cohort.is_some()) && range.leader == from)
                     && (self.can_move(range, from, to) || self.can_move_non_voter(range, from, to))
                     && self.fits(to, range.cost().follow())
                     && !self.strains_leader(range)

@@ -39,7 +39,7 @@ fn range(voters: &[u64], leader: u64, bytes: u64) -> RangeView {
         zone: Arc::default(),
         quiet: false,
         mergeable: false,
-        group: None,
+        cohort: None,
         is_with_clients: false,
         moved_recently: false,
         is_tried: false,
@@ -334,7 +334,7 @@ fn sizes_are_not_compared_while_ranges_are_missing() {
 /// Any cluster becomes even, no range loses a replica, and no placement comes back.
 #[test]
 fn generated_clusters_settle() {
-    for (seed, has_groups) in (0..2_000).map(|seed| (seed, false)).chain((0..1_000).map(|seed| (seed, true)))
+    for (seed, has_cohorts) in (0..2_000).map(|seed| (seed, false)).chain((0..1_000).map(|seed| (seed, true)))
     {
         let rng = Rng::new(seed);
         let below = |n: u64| rng.below(n);
@@ -381,15 +381,15 @@ fn generated_clusters_settle() {
         for node in view.nodes.values_mut() {
             node.leaving = below(5) == 0;
         }
-        if has_groups {
-            let groups = 1 + below(8);
+        if has_cohorts {
+            let cohorts = 1 + below(8);
             view.range_load = (500 + below(5_000)) as f64;
             for range in view.ranges.values_mut() {
-                let group = GroupId(below(groups));
-                range.group = (below(3) > 0).then_some(group);
+                let cohort = GroupId(below(cohorts));
+                range.cohort = (below(3) > 0).then_some(cohort);
             }
         }
-        println!("seed {seed}, groups: {has_groups}");
+        println!("seed {seed}, cohorts: {has_cohorts}");
         settle(&mut view);
         let staying: Vec<NodeId> =
             view.nodes.iter().filter(|(_, node)| !node.leaving).map(|(id, _)| *id).collect();
@@ -415,8 +415,8 @@ fn generated_clusters_settle() {
                 );
             }
         }
-        // The replica of a leaseholder does not move for size if its range is busy or in a group.
-        let can_even_out = !has_groups && (count > 1 || !view.ranges.values().any(RangeView::is_busy));
+        // The replica of a leaseholder does not move for size if its range is busy or in a cohort.
+        let can_even_out = !has_cohorts && (count > 1 || !view.ranges.values().any(RangeView::is_busy));
         if zones == 0 && staying.len() > count && can_even_out {
             let sizes: Vec<u64> = staying.iter().map(|node| stored(&view, *node)).collect();
             let (least, most) = (sizes.iter().min().unwrap_or(&0), sizes.iter().max().unwrap_or(&0));

@@ -1,18 +1,18 @@
-//! Moves of leaderships that bring the ranges of a group to one node. See GR1 to GR7 in docs/internals/placement.md.
+//! Moves of leaderships that bring the ranges of a cohort to one node. See GR1 to GR7 in docs/internals/placement.md.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use base::{NodeId, GroupId};
+use base::{GroupId, NodeId};
 
 use super::draft::Draft;
 use super::leaders::{is_planner, load, must_stay};
 use super::{Change, RangeView, Reason};
 
 impl Draft<'_> {
-    /// GR3: each group goes to the node that can lead most of it. What is left of it does the same.
-    pub(super) fn gather_groups(&mut self) {
-        for mut rest in self.grouped_by(|_| None) {
+    /// GR3: each cohort goes to the node that can lead most of it. What is left of it does the same.
+    pub(super) fn gather_cohorts(&mut self) {
+        for mut rest in self.cohorts_by(|_| None) {
             while rest.len() > 1 && self.can_transfer() {
                 let Some((to, arriving)) = self.best_home(&rest) else { break };
                 for id in arriving {
@@ -51,17 +51,17 @@ impl Draft<'_> {
         (count > 1).then_some((node, arriving))
     }
 
-    /// GR4: the ranges of one group that one node leads. Later goals move such a party only as a whole.
+    /// GR4: the ranges of one cohort that one node leads. Later goals move such a party only as a whole.
     pub(super) fn parties(&self) -> Vec<Vec<GroupId>> {
-        self.grouped_by(|range| Some(range.leader))
+        self.cohorts_by(|range| Some(range.leader))
     }
 
-    /// The groups, divided by `key`. Without those parts of which a range is not free to move.
-    fn grouped_by(&self, key: impl Fn(&RangeView) -> Option<NodeId>) -> Vec<Vec<GroupId>> {
+    /// The cohorts, divided by `key`. Without those parts of which a range is not free to move.
+    fn cohorts_by(&self, key: impl Fn(&RangeView) -> Option<NodeId>) -> Vec<Vec<GroupId>> {
         let mut parts: BTreeMap<(GroupId, Option<NodeId>), Vec<GroupId>> = BTreeMap::new();
         for (id, range) in &self.ranges {
-            if let Some(group) = range.group {
-                parts.entry((group, key(range))).or_default().push(*id);
+            if let Some(cohort) = range.cohort {
+                parts.entry((cohort, key(range))).or_default().push(*id);
             }
         }
         parts.into_values().filter(|ids| ids.iter().all(|id| self.free.contains(id))).collect()

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::version::Version;
-use base::{Key, NodeId, ProcessId, GroupId};
+use base::{GroupId, Key, NodeId, ProcessId};
 use catalog::zone::ZoneMap;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use placement_planner::alignment::AlignedIndexes;
@@ -16,7 +16,7 @@ use placement_planner::raft_groups::{self, Half, Regrouping};
 use placement_planner::slices::Slicer;
 use placement_planner::ties::Ties;
 use placement_planner::trials::Trials;
-use placement_planner::{cuts, groups};
+use placement_planner::{cohorts, cuts};
 use proto::{BoxFuture, RangeEvent};
 use replica::KeySample;
 use tokio::time::Instant;
@@ -218,7 +218,7 @@ impl Balancer {
             // Older nodes neither report their ranges nor carry out moves.
             return Ok(());
         }
-        self.assign_groups(&mut view, memory).await;
+        self.assign_cohorts(&mut view, memory).await;
         self.advance_trials(&mut view, memory).await;
         let mut divisions = self.regroup(&mut view, &zones, memory).await;
         memory.is_regrouping =
@@ -233,7 +233,7 @@ impl Balancer {
             if memory.failed.iter().any(|failed| failed.holds_back(&step)) {
                 continue;
             }
-            let should_stay = range.is_busy() || range.group.is_some() || step.reason == Reason::Join;
+            let should_stay = range.is_busy() || range.cohort.is_some() || step.reason == Reason::Join;
             if matches!(step.change, Change::Leader { .. }) && should_stay {
                 memory.history.transferred.insert(step.range, (Instant::now(), range.load.clone()));
                 if range.cost().is_hot && view.usage(range.leader).is_full() {
@@ -344,8 +344,8 @@ impl Balancer {
         answers.into_iter().flatten().flatten().chain(overview.ties().footprints()).collect()
     }
 
-    /// Notes the group of each range. While a range or an answer is missing, the groups stay as they were (GR2).
-    async fn assign_groups(&self, view: &mut View, memory: &mut Memory) {
+    /// Notes the cohort of each range. While a range or an answer is missing, the cohorts stay as they were (GR2).
+    async fn assign_cohorts(&self, view: &mut View, memory: &mut Memory) {
         let history = &mut memory.history;
         let is_active = self.here.peers.network().version().is_active(Version::RELEASE_0_3);
         if is_active
@@ -356,11 +356,11 @@ impl Balancer {
             && (view.ranges.len() > 1 || (view.shares_groups && relief::is_needed(view)))
             && let Some(ties) = self.ties(view).await
         {
-            history.groups = Some(groups::assign(view, &ties, history.groups.as_ref()));
+            history.cohorts = Some(cohorts::assign(view, &ties, history.cohorts.as_ref()));
             memory.ties = ties;
         }
-        for (id, group) in history.groups.iter().flatten() {
-            view.ranges.entry(*id).and_modify(|range| range.group = Some(*group));
+        for (id, cohort) in history.cohorts.iter().flatten() {
+            view.ranges.entry(*id).and_modify(|range| range.cohort = Some(*cohort));
         }
     }
 

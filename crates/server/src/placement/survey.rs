@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::version::Version;
-use base::{Key, NodeId, GroupId, Span};
+use base::{GroupId, Key, NodeId, Span};
 use catalog::zone::ZoneMap;
-use placement_planner::groups::Groups;
+use placement_planner::cohorts::Cohorts;
 use placement_planner::plan::{NodeView, RangeView, View};
 use placement_planner::usage::Usage;
 use placement_planner::{Locality, cost, fit};
@@ -27,7 +27,7 @@ use crate::cluster::range_status::RangeStatuses;
 pub(super) const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
 /// A new leaseholder counts requests anew. Until then, what the previous one has counted is valid.
 const LOAD_KNOWN_AFTER: Duration = Duration::from_secs(20);
-/// The leadership of a busy range, of one in a group, or of one that has moved for a join does not move again before this time has passed.
+/// The leadership of a busy range, of one in a cohort, or of one that has moved for a join does not move again before this time has passed.
 pub(super) const LED_AT_LEAST: Duration = Duration::from_secs(60);
 
 /// What the nodes have reported.
@@ -62,14 +62,14 @@ pub struct Report {
 /// What the planner remembers of earlier surveys.
 #[derive(Default)]
 pub struct History {
-    /// When the leadership of a busy, grouped or joining range was transferred last, and the load of the range at that time.
+    /// When the leadership of a range that is busy, in a cohort or joining was transferred last, and its load at that time.
     pub transferred: BTreeMap<GroupId, (Instant, RangeLoad)>,
     /// Since when a range has had few requests.
     pub quiet_since: BTreeMap<GroupId, Instant>,
     /// When the merge of a range into its left neighbour has failed.
     pub failed_merges: BTreeMap<GroupId, Instant>,
-    /// The groups of the last plan; `None` until this planner has heard all ties.
-    pub groups: Option<Groups>,
+    /// The cohorts of the last plan; `None` until this planner has heard all ties.
+    pub cohorts: Option<Cohorts>,
 }
 
 /// Learns the planner's summary, and makes a report for it.
@@ -248,7 +248,7 @@ impl Survey {
                     && zones.boundary_in(&span).is_none()
                     && !descriptor.is_grouped(),
                 mergeable: *mergeable && !descriptor.is_grouped(),
-                group: None,
+                cohort: None,
                 cost: None,
                 is_with_clients: gateway == Some(leader),
                 moved_recently: history.transferred.contains_key(&descriptor.id),

@@ -274,10 +274,10 @@ fn a_trial_keeps_to_the_zone() {
 }
 
 #[test]
-fn a_group_is_gathered_only_on_a_node_with_room() {
+fn a_cohort_is_gathered_only_on_a_node_with_room() {
     for (used, moves) in [(0.3, 1), (0.6, 0)] {
         let cost = Some(Cost { lead: 0.2, is_hot: true, ..Cost::default() });
-        let member = |leader| RangeView { group: Some(GroupId(1)), cost, ..range(&[1, 2, 3], leader, 0) };
+        let member = |leader| RangeView { cohort: Some(GroupId(1)), cost, ..range(&[1, 2, 3], leader, 0) };
         let mut view = View { is_measured: true, ..cluster(&[""; 3], vec![member(1), member(2)]) };
         for node in view.nodes.values_mut() {
             node.usage = Usage { cores: 1.0, used, utilization: used, commits: 0.0 };
