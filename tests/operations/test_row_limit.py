@@ -6,6 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
+from harness import eventually
+
 MIB = 1 << 20
 SMALL = ["--process-bytes", str(512 * MIB)]
 TABLE = "CREATE TABLE wide (id int PRIMARY KEY, a text, b text)"
@@ -50,15 +52,38 @@ def test_a_stored_row_above_the_limit_can_be_read_restored_shortened_and_deleted
 
 
 @pytest.mark.long
-def test_many_writers_of_wide_rows_at_one_gateway_stay_within_the_memory(cluster):
+@pytest.mark.parametrize("gateways, writers, rows, mebibytes", [(1, 9, 9, 15), (3, 9, 18, 15), (3, 18, 36, 3)])
+def test_many_writers_of_wide_rows_stay_within_the_memory(cluster, gateways, writers, rows, mebibytes):
     nodes = cluster(3, flags=SMALL)
     nodes.await_replicas()
     nodes[0].sql(TABLE)
-    with ThreadPoolExecutor(9) as pool:
-        list(pool.map(lambda key: insert(nodes[0], key, 15), range(9)))
-    assert nodes[0].sql("SELECT count(*) FROM wide") == [(9,)]
+    with ThreadPoolExecutor(writers) as pool:
+        list(pool.map(lambda key: insert(nodes[key % gateways], key, mebibytes), range(rows)))
+    assert nodes[0].sql("SELECT count(*) FROM wide") == [(rows,)]
     for node in nodes:
         status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
         peak, of_files = (int(status.split(field)[1].split()[0]) << 10 for field in ("VmHWM:", "RssFile:"))
         print(f"node {node.number}: {peak // MIB} MiB, {of_files // MIB} of them for the program")
         assert peak - of_files < 512 * MIB
+
+
+@pytest.mark.long
+def test_a_wide_commit_that_waits_for_a_row_lock_does_not_keep_its_holder_from_committing(start):
+    """The first commit had the turn and waited for the lock, whose holder waited for the turn."""
+    node = start(flags=SMALL)
+    node.sql(f"{TABLE}; CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0)")
+    node.sql("ALTER TABLE counter ALTER n SET (commutative = true)")
+    wide = f"repeat('x', {9 * MIB // 2})"
+    with node.connect() as first, node.connect() as holder, ThreadPoolExecutor(1) as pool:
+        first.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
+        first.execute(f"INSERT INTO wide VALUES (1, {wide}, {wide})")
+        first.execute("UPDATE counter SET n = n + 1 WHERE id = 1")
+        holder.execute(f"BEGIN; SET LOCAL lock_timeout = '1s'; INSERT INTO wide VALUES (2, {wide}, {wide})")
+        holder.execute("SELECT FROM counter FOR UPDATE")
+        conflicts = node.metrics()["holdfast_txn_conflict_total"]
+        committing = pool.submit(first.execute, "COMMIT")
+        eventually(lambda: node.sql("SELECT count(*) FROM pg_locks WHERE NOT granted") == [(1,)])
+        holder.execute("COMMIT")
+        committing.result()
+    assert node.metrics()["holdfast_txn_conflict_total"] == conflicts
+    assert node.sql("SELECT n, (SELECT count(*) FROM wide) FROM counter") == [(1, 2)]

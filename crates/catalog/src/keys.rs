@@ -24,6 +24,7 @@
 //!   02 a v <row or table>          only deleted: a row has got another primary key
 //!   02 a w <node>                  sessions of the node that wait for advisory locks, and the locks that they hold
 //!   02 a x <name>                  an external connection
+//!   02 a z                         never written: commits of very wide rows lock it to take turns (`txn::wide_rows`)
 //!   02 a n <node>                  the last heartbeat of a gateway node with temporary schemas
 //!   02 c Q                         the sequences that were last set or altered
 //!   02 c a <node>                  the fence of a node's advisory locks, which the commits of their holders validate

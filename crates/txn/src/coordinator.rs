@@ -72,7 +72,7 @@ pub struct Coordinator {
     pub(crate) footprints: Footprints,
     /// One for each block that loaders may have in flight.
     pub(crate) load_permits: tokio::sync::Semaphore,
-    /// See [`Coordinator::admit_wide_row`].
+    /// See [`Transaction::admit_wide_row`].
     pub(crate) wide_row_permits: Arc<tokio::sync::Semaphore>,
     /// Transactions that have ended without writing, and are still releasing their locks.
     pub(crate) unlocking: Registry,

@@ -408,14 +408,14 @@ impl Transaction {
             self.commit_read_only();
             return Ok(Committed { commit_ts: None, pieces: 0 });
         }
-        let _permits = match self.widest_row_bytes > crate::wide_rows::WIDE_ROW_BYTES {
-            true => self.coordinator.admit_wide_row(self.widest_row_bytes).await?,
-            false => None,
-        };
         self.end_check();
         if !self.deferred.is_empty() {
             self.settle_undone().await?;
         }
+        let _turn = match self.widest_row_bytes > crate::wide_rows::WIDE_ROW_BYTES {
+            true => self.admit_wide_row(self.widest_row_bytes).await?,
+            false => None,
+        };
         if !self.rules().validates_reads && self.guards.omits_locks() {
             self.check_holds().await?;
         }

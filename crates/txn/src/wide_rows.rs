@@ -10,15 +10,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use base::Key;
 use base::version::Version;
 use bytes::Bytes;
 use datum::error::sqlstate;
-use proto::{BoxFuture, GetRequest, KvError, LockPurpose, Request, Response};
+use proto::{
+    BoxFuture, GetRequest, KvError, LockOptions, LockPurpose, LockStrength, LockWait, Request, Response,
+};
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::coordinator::Coordinator;
 use crate::error::Error;
-use crate::transaction::Transaction;
+use crate::transaction::{Transaction, TxnOptions};
 
 /// The largest stored row. One command of a range and one block of a backup have room for it beside smaller rows, and a
 /// line of COPY for its hexadecimal form.
@@ -31,10 +34,14 @@ const MEMORY_PER_ROW: u64 = 32;
 const ROW_BYTES_ALLOWED: usize = 16 << 20;
 /// A commit with a larger row takes permits for it.
 pub(crate) const WIDE_ROW_BYTES: usize = 1 << 20;
-/// The permits of a gateway. Together they stand for the bytes that the memory of the nodes allows one row.
+/// The permits of a gateway. Together they stand for its share of the bytes that the memory of the nodes allows one row.
 pub(crate) const WIDE_ROW_PERMITS: u32 = 1024;
-/// How long a commit waits for them.
-const PERMIT_WAIT_MAX: Duration = Duration::from_secs(30);
+/// Those bytes are divided by this for the share of a gateway, because several gateways may write to one leader.
+const GATEWAY_SHARES: usize = 4;
+/// A commit whose row exceeds that share locks this key. `catalog::keys` lists it among the system keys.
+const TURN_KEY: &[u8] = b"\x02az";
+/// How long a commit waits for the permits and the lock.
+const TURN_WAIT_MAX: Duration = Duration::from_secs(30);
 /// A refused part is divided by this. Each refusal has read a whole answer in vain, so halving would be slow.
 const PART_DIVISOR: usize = 8;
 
@@ -101,6 +108,18 @@ impl WideReadRefusal {
     }
 }
 
+/// The turn of a commit with a wide row. Further ones may begin when it is dropped.
+pub(crate) struct WideRowTurn {
+    _permits: Option<OwnedSemaphorePermit>,
+    /// It holds the lock on [`TURN_KEY`], and nothing else. A lost lock only lets two commits overlap.
+    _lock_holder: Option<Box<Transaction>>,
+}
+
+fn no_turn() -> Error {
+    let message = "out of memory: too many wide rows are being written at the same time";
+    Error::User(datum::Error::new(sqlstate::OUT_OF_MEMORY, message))
+}
+
 fn too_big(bytes: usize, bytes_max: usize) -> datum::Error {
     let message = format!("row is too big: size {bytes}, maximum size {bytes_max}");
     datum::Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message)
@@ -121,31 +140,30 @@ impl Coordinator {
         self.check_stored_row_size(bytes)
     }
 
-    /// The bytes of wide rows that this gateway may write at one time. `None` if no node has a memory limit.
+    /// The bytes that the memory of the nodes allows one row. `None` if no node has a memory limit.
     fn wide_row_budget(&self) -> Option<usize> {
         let memory = (self.settings.least_memory.0)()?;
         Some(usize::try_from(memory / MEMORY_PER_ROW).unwrap_or(usize::MAX).max(ROW_BYTES_ALLOWED))
     }
 
-    /// Before a commit whose widest row has so many bytes: waits until that fits into the budget beside the rows of
-    /// other commits. The result must be kept until the commit ends.
-    pub(crate) fn admit_wide_row(
-        &self,
-        bytes: usize,
-    ) -> BoxFuture<'_, Result<Option<OwnedSemaphorePermit>, Error>> {
-        Box::pin(async move {
-            let Some(budget) = self.wide_row_budget() else { return Ok(None) };
-            let all = u64::from(WIDE_ROW_PERMITS);
-            let needed = (bytes as u64 * all).div_ceil(budget as u64).min(all) as u32;
-            let acquiring = self.wide_row_permits.clone().acquire_many_owned(needed);
-            match tokio::time::timeout(PERMIT_WAIT_MAX, acquiring).await {
-                Ok(permits) => Ok(permits.ok()),
-                Err(_) => Err(Error::User(datum::Error::new(
-                    sqlstate::OUT_OF_MEMORY,
-                    "out of memory: too many wide rows are being written at the same time",
-                ))),
-            }
-        })
+    /// Waits until a row of so many bytes fits beside those of this gateway's other commits. One that exceeds the
+    /// gateway's share also waits for such rows at all other gateways.
+    async fn take_turn(self: &Arc<Self>, bytes: usize, share_bytes: usize) -> Result<WideRowTurn, Error> {
+        let all = u64::from(WIDE_ROW_PERMITS);
+        let needed = (bytes as u64 * all).div_ceil(share_bytes as u64).min(all) as u32;
+        let permits = self.wide_row_permits.clone().acquire_many_owned(needed).await.ok();
+        if bytes <= share_bytes {
+            return Ok(WideRowTurn { _permits: permits, _lock_holder: None });
+        }
+        let mut holder = Box::new(self.wait_begin(TxnOptions::default()).await?);
+        let keys = [Key::from(TURN_KEY)];
+        let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(TURN_WAIT_MAX));
+        let locked = holder.lock(&keys, lock).await;
+        match locked {
+            Ok(()) => Ok(WideRowTurn { _permits: permits, _lock_holder: Some(holder) }),
+            Err(Error::Locked { .. }) => Err(no_turn()),
+            Err(error) => Err(error),
+        }
     }
 
     /// As [`Coordinator::check_row_size`] for a row that was stored before, whatever memory the nodes have now.
@@ -162,6 +180,29 @@ impl Coordinator {
 }
 
 impl Transaction {
+    /// Before a commit whose widest row has so many bytes: waits for its turn, which must be kept until the commit ends.
+    /// `None` if no node has a memory limit.
+    pub(crate) fn admit_wide_row(
+        &mut self,
+        bytes: usize,
+    ) -> BoxFuture<'_, Result<Option<WideRowTurn>, Error>> {
+        Box::pin(async move {
+            let coordinator = self.coordinator.clone();
+            let Some(budget) = coordinator.wide_row_budget() else { return Ok(None) };
+            // The search for deadlocks does not see the wait for a turn. So the commit must not need a row lock then,
+            // whose holder may be waiting for the next turn.
+            if !self.deferred.is_empty() {
+                // As for a commit that cannot carry the updates: the rows are read now, at their newest versions.
+                self.seal_guards()?;
+                self.forget_pause();
+                self.settle_all().await?;
+            }
+            let taking = coordinator.take_turn(bytes, budget / GATEWAY_SHARES);
+            let taken = tokio::time::timeout(TURN_WAIT_MAX, taking).await;
+            taken.map_err(|_| no_turn())?.map(Some)
+        })
+    }
+
     /// For a caller that divides its next read itself.
     pub fn refuse_wide_reads(&mut self) -> WideReadRefusal {
         let has_happened = Arc::new(AtomicBool::new(false));
