@@ -7,14 +7,14 @@
 //! Types with equal fields share them, such as the row types of a temporary table that is created again and again.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use smol_str::SmolStr;
 
 use crate::error::{Error, Result, sqlstate};
+use crate::interner::Interner;
 use crate::settings::FormatSettings;
 use crate::types::{ColumnType, Type, TypeFacts};
 use crate::value::Record;
@@ -69,82 +69,64 @@ pub struct CompositeType {
     facts: OnceLock<TypeFacts>,
 }
 
-/// The fields of a definition, and their OIDs.
-#[derive(Clone)]
-struct Shape(Arc<[Field]>, Arc<[u32]>);
+static KNOWN: Interner<CompositeType> = Interner::new();
+static FIELDS: Interner<Arc<[Field]>> = Interner::new();
+static FIELD_NAMES: Interner<Arc<[SmolStr]>> = Interner::new();
+static FIELD_OIDS: Interner<Arc<[u32]>> = Interner::new();
 
-impl Shape {
+impl Field {
     /// Versions of a field's type are equal as types, so the address of its facts is added.
-    fn identity(&self) -> impl Iterator<Item = (u32, &str, u32, i32, Option<(u32, &str)>, usize)> {
-        self.0.iter().map(|f| {
-            // The default collation has one OID in all databases.
-            let collation = f.ty.collation.map(|own| (own.oid(), own.rules().tag()));
-            let version = std::ptr::from_ref(f.ty.ty.facts()).addr();
-            (f.id, f.name.as_str(), f.ty.ty.oid(), f.ty.typmod, collation, version)
-        })
+    fn identity(&self) -> (u32, &str, u32, i32, Option<(u32, &str)>, usize) {
+        let ColumnType { ty, typmod, collation } = self.ty;
+        // The default collation has one OID in all databases.
+        let collation = collation.map(|own| (own.oid(), own.rules().tag()));
+        (self.id, self.name.as_str(), ty.oid(), typmod, collation, std::ptr::from_ref(ty.facts()).addr())
     }
 }
 
-impl PartialEq for Shape {
-    fn eq(&self, other: &Shape) -> bool {
-        self.cmp(other).is_eq()
-    }
+fn order_of_fields(one: &[Field], other: &[Field]) -> Ordering {
+    one.len()
+        .cmp(&other.len())
+        .then_with(|| one.iter().map(Field::identity).cmp(other.iter().map(Field::identity)))
 }
-
-impl Eq for Shape {}
-
-impl PartialOrd for Shape {
-    fn partial_cmp(&self, other: &Shape) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Shape {
-    fn cmp(&self, other: &Shape) -> Ordering {
-        self.1.cmp(&other.1).then_with(|| self.identity().cmp(other.identity()))
-    }
-}
-
-/// The types of one shape.
-struct SameShape {
-    shape: Shape,
-    names: Arc<[SmolStr]>,
-    /// By their OIDs and the name that SQL shows.
-    types: BTreeMap<(u32, u32, String), &'static CompositeType>,
-}
-
-static KNOWN: LazyLock<Mutex<BTreeMap<Shape, SameShape>>> = LazyLock::new(Mutex::default);
 
 impl CompositeDefinition {
     /// The type of this definition.
     pub fn intern(mut self) -> Type {
-        let shape = Shape(self.fields.clone(), self.field_oids.clone());
-        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        let SameShape { shape, names, types } = known.entry(shape).or_insert_with_key(|shape| SameShape {
-            shape: shape.clone(),
-            names: shape.0.iter().map(|field| field.name.clone()).collect(),
-            types: BTreeMap::new(),
-        });
-        self.fields = shape.0.clone();
-        self.field_oids = shape.1.clone();
-        let key = (self.oid, self.array_oid, self.shown.clone());
-        Type::Composite(types.entry(key).or_insert_with(|| {
-            let nested = || self.fields.iter().filter_map(|field| field.ty.ty.innermost().composite());
-            let made = CompositeType {
-                names: Arc::clone(names),
-                depth: 1 + nested().map(|inner| inner.depth).max().unwrap_or(0),
-                all_fields: nested().fold(self.fields.len(), |n, inner| n.saturating_add(inner.all_fields)),
-                has_domains: self.fields.iter().any(|field| field.ty.has_domains()),
-                has_collations: self.fields.iter().any(|field| field.ty.has_collations()),
-                facts: OnceLock::new(),
-                definition: self,
-            };
-            Box::leak(Box::new(made))
-        }))
+        self.fields =
+            Arc::clone(FIELDS.intern(self.fields, |kept, new| order_of_fields(kept, new), Box::new));
+        self.field_oids = Arc::clone(FIELD_OIDS.intern(self.field_oids, Ord::cmp, Box::new));
+        Type::Composite(KNOWN.intern(
+            self,
+            |kept, new| kept.definition.identity().cmp(&new.identity()),
+            |definition| Box::new(CompositeType::new(definition)),
+        ))
+    }
+
+    /// Its lists must be interned: their addresses then tell them apart.
+    fn identity(&self) -> (u32, u32, usize, usize, &str) {
+        let fields = Arc::as_ptr(&self.fields).addr();
+        let field_oids = Arc::as_ptr(&self.field_oids).addr();
+        (self.oid, self.array_oid, fields, field_oids, &self.shown)
     }
 }
 
 impl CompositeType {
+    fn new(definition: CompositeDefinition) -> CompositeType {
+        let fields = &definition.fields;
+        let names: Arc<[SmolStr]> = fields.iter().map(|field| field.name.clone()).collect();
+        let nested = || fields.iter().filter_map(|field| field.ty.ty.innermost().composite());
+        CompositeType {
+            names: Arc::clone(FIELD_NAMES.intern(names, Ord::cmp, Box::new)),
+            depth: 1 + nested().map(|inner| inner.depth).max().unwrap_or(0),
+            all_fields: nested().fold(fields.len(), |n, inner| n.saturating_add(inner.all_fields)),
+            has_domains: fields.iter().any(|field| field.ty.has_domains()),
+            has_collations: fields.iter().any(|field| field.ty.has_collations()),
+            facts: OnceLock::new(),
+            definition,
+        }
+    }
+
     /// Its definition.
     pub fn definition(&self) -> &CompositeDefinition {
         &self.definition

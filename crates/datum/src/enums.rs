@@ -17,12 +17,13 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use smol_str::SmolStr;
 
 pub use self::labels::EnumLabels;
 use crate::error::{Error, Result, sqlstate};
+use crate::interner::Interner;
 use crate::types::{Type, TypeFacts};
 
 /// The distance between the ranks of values that are declared together.
@@ -41,7 +42,7 @@ pub struct EnumLabel {
 }
 
 /// The definition of an enum type.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug)]
 pub struct EnumDefinition {
     /// pg_type OID.
     pub oid: u32,
@@ -61,41 +62,36 @@ pub struct EnumType {
     facts: OnceLock<TypeFacts>,
 }
 
-/// All definitions that this process has seen.
-#[derive(Default)]
-struct EnumRegistry {
-    all: BTreeMap<&'static EnumDefinition, &'static EnumType>,
-    /// By OID: the type, or that of its arrays.
-    latest: BTreeMap<u32, Type>,
-}
-
-static KNOWN: LazyLock<Mutex<EnumRegistry>> = LazyLock::new(Mutex::default);
+static KNOWN: Interner<EnumType> = Interner::new();
+/// By the OID of a type, and by that of its arrays: the version that was last asked for.
+static LATEST: Mutex<BTreeMap<u32, &'static EnumType>> = Mutex::new(BTreeMap::new());
 
 impl EnumDefinition {
     /// The type of this definition.
     pub fn intern(self) -> Type {
-        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        let found = match known.all.get::<EnumDefinition>(&self).copied() {
-            Some(found) => found,
-            None => {
-                let made = EnumType { definition: self, facts: OnceLock::new() };
-                let made: &'static EnumType = Box::leak(Box::new(made));
-                known.all.insert(&made.definition, made);
-                made
-            }
-        };
-        let facts = found.facts();
+        let found = KNOWN.intern(
+            self,
+            |kept, new| kept.definition.identity().cmp(&new.identity()),
+            |definition| Box::new(EnumType { definition, facts: OnceLock::new() }),
+        );
         if !found.labels().is_empty() {
-            known.latest.insert(facts.oid, facts.ty);
-            known.latest.insert(facts.array_oid, Type::Array(&facts.ty));
+            let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+            latest.insert(found.definition.oid, found);
+            latest.insert(found.definition.array_oid, found);
         }
-        facts.ty
+        Type::Enum(found)
+    }
+
+    fn identity(&self) -> (u32, u32, Option<usize>, &str, &str) {
+        (self.oid, self.array_oid, self.labels.address(), &self.name, &self.shown)
     }
 }
 
 /// The enum type with this OID, for rows in temporary files of this process: they name the types of their fields.
 pub(crate) fn met(oid: u32) -> Option<Type> {
-    KNOWN.lock().unwrap_or_else(PoisonError::into_inner).latest.get(&oid).copied()
+    let found = LATEST.lock().unwrap_or_else(PoisonError::into_inner).get(&oid).copied()?;
+    let facts = found.facts();
+    Some(if oid == facts.array_oid { Type::Array(&facts.ty) } else { facts.ty })
 }
 
 impl EnumType {

@@ -26,6 +26,7 @@ pub mod extensions;
 pub mod format;
 pub mod get;
 pub mod hash;
+mod interner;
 pub mod interrupt;
 pub mod json;
 pub mod key;

@@ -3,20 +3,18 @@
 //! The process keeps each version of a type. With a copy of the names in each, adding n values one by one would take
 //! memory for n² / 2 of them. A run ends at ranks that a hash chooses, so a change makes new runs only where it happens.
 
-use std::cmp::Ordering;
-use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
-
 use super::EnumLabel;
+use crate::interner::Interner;
 
 /// One rank in 2 to the power of this ends a run.
 const RUN_BITS: u32 = 5;
 
-static RUNS: Mutex<BTreeSet<&'static [EnumLabel]>> = Mutex::new(BTreeSet::new());
+static RUNS: Interner<[EnumLabel]> = Interner::new();
+static LISTS: Interner<[&'static [EnumLabel]]> = Interner::new();
 
-/// The values of an enum type in their order. Equal lists compare as equal; the order of others has no meaning.
+/// The values of an enum type in their order.
 #[derive(Clone, Debug, Default)]
-pub struct EnumLabels(Box<[&'static [EnumLabel]]>);
+pub struct EnumLabels(&'static [&'static [EnumLabel]]);
 
 impl EnumLabels {
     /// All values.
@@ -50,54 +48,33 @@ impl EnumLabels {
         run.get(run.binary_search_by_key(&rank, |label| label.rank).ok()?)
     }
 
-    /// Equal runs are kept once, so their addresses tell them apart.
-    fn addresses(&self) -> impl Iterator<Item = usize> {
-        self.0.iter().map(|run| run.as_ptr().addr())
+    /// Equal lists are kept once, so this tells them apart.
+    pub(super) fn address(&self) -> Option<usize> {
+        (!self.is_empty()).then_some(self.0.as_ptr().addr())
     }
 }
 
 impl FromIterator<EnumLabel> for EnumLabels {
     fn from_iter<I: IntoIterator<Item = EnumLabel>>(labels: I) -> EnumLabels {
         let labels: Vec<EnumLabel> = labels.into_iter().collect();
-        let mut known = RUNS.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut runs: Vec<&'static [EnumLabel]> = Vec::new();
-        for run in labels.split_inclusive(ends_run) {
-            let kept: &'static [EnumLabel] = match known.get(run).copied() {
-                Some(kept) => kept,
-                None => {
-                    let kept: &'static [EnumLabel] = Box::leak(run.to_vec().into_boxed_slice());
-                    known.insert(kept);
-                    kept
-                }
-            };
-            runs.push(kept);
-        }
-        EnumLabels(runs.into_boxed_slice())
+        let runs: Vec<&'static [EnumLabel]> = labels
+            .split_inclusive(ends_run)
+            .map(|run| RUNS.intern(run, |kept, run| kept.cmp(run), |run| run.to_vec().into_boxed_slice()))
+            .collect();
+        EnumLabels(LISTS.intern(
+            runs,
+            |kept, runs| addresses(kept).cmp(addresses(runs)),
+            Vec::into_boxed_slice,
+        ))
     }
+}
+
+fn addresses(runs: &[&'static [EnumLabel]]) -> impl Iterator<Item = usize> {
+    runs.iter().map(|run| run.as_ptr().addr())
 }
 
 fn ends_run(label: &EnumLabel) -> bool {
     const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
     let mixed = label.rank.cast_unsigned().wrapping_mul(MIX);
     (mixed ^ (mixed >> 32)).wrapping_mul(MIX).leading_zeros() >= RUN_BITS
-}
-
-impl PartialEq for EnumLabels {
-    fn eq(&self, other: &EnumLabels) -> bool {
-        self.cmp(other).is_eq()
-    }
-}
-
-impl Eq for EnumLabels {}
-
-impl PartialOrd for EnumLabels {
-    fn partial_cmp(&self, other: &EnumLabels) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for EnumLabels {
-    fn cmp(&self, other: &EnumLabels) -> Ordering {
-        self.addresses().cmp(other.addresses())
-    }
 }

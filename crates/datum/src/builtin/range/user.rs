@@ -4,16 +4,16 @@
 //! Definitions live as long as the process, like those of [`crate::enums`]. Equal definitions are kept once.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use super::{Shape, text};
 use crate::answer::Answer;
 use crate::builtin::Builtin;
 use crate::collation::Collation;
 use crate::error::Result;
+use crate::interner::Interner;
 use crate::settings::FormatSettings;
 use crate::types::TypeFacts;
 use crate::{Datum, Type, extensions, key};
@@ -53,7 +53,7 @@ pub struct RangeType {
     facts: OnceLock<TypeFacts>,
 }
 
-static KNOWN: LazyLock<Mutex<BTreeMap<RangeDefinition, &'static RangeType>>> = LazyLock::new(Mutex::default);
+static KNOWN: Interner<RangeType> = Interner::new();
 
 /// Whether a range type can have this subtype: a built-in type with an order, whose text needs no catalog.
 /// Bounds are compared without their type, so the padding of `character` would count.
@@ -65,11 +65,12 @@ pub fn can_be_subtype(ty: Type) -> bool {
 impl RangeDefinition {
     /// The type of this definition.
     pub fn intern(self) -> Type {
-        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        Type::Range(known.entry(self).or_insert_with_key(|definition| {
-            let definition = definition.clone();
-            Box::leak(Box::new(RangeType { definition, partner: OnceLock::new(), facts: OnceLock::new() }))
-        }))
+        Type::Range(KNOWN.intern(
+            self,
+            // The OIDs come first, as they ascend.
+            |kept, new| kept.definition.own.oid.cmp(&new.own.oid).then_with(|| kept.definition.cmp(new)),
+            |definition| Box::new(RangeType { definition, partner: OnceLock::new(), facts: OnceLock::new() }),
+        ))
     }
 }
 
