@@ -53,6 +53,7 @@ use crate::replica::{Candidates, Replica};
 mod consistency;
 mod create_replica;
 pub mod damaged_engine;
+mod deleted_keys;
 mod descriptor_index;
 mod drain_locks;
 mod followers;
@@ -201,7 +202,7 @@ struct Inner {
     has_lost_log: AtomicBool,
     /// The keys of the replicas that were deleted since the start, which may have missed splits. Not stored: an older copy
     /// of the disk must not bring them back.
-    deleted: Mutex<BTreeMap<GroupId, proto::SpanSet>>,
+    deleted: Mutex<deleted_keys::DeletedKeys>,
     locks: RangeLocks,
     /// Set before the replicas are closed for good.
     stopping: AtomicBool,

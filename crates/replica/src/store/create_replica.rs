@@ -191,8 +191,7 @@ impl Store {
     fn was_deleted_or(&self, range: &RangeDescriptor, mut skipped: Vec<Span>) -> bool {
         if !self.0.has_lost_log.load(Ordering::Acquire) {
             let deleted = self.0.deleted.lock();
-            let parents = deleted.values().flat_map(|had| had.spans());
-            skipped.extend(parents.filter(|span| range.overlaps(span)).cloned());
+            skipped.extend(deleted.spans().filter(|span| range.overlaps(span)).cloned());
         }
         lies_within(range, SpanSet::new(skipped).spans())
     }

@@ -130,7 +130,7 @@ impl Store {
         }
         self.finish_removal(id).await.map_err(|error| failed(error.into()))?;
         if !had.is_empty() {
-            self.0.deleted.lock().insert(id, had);
+            self.0.deleted.lock().add(had);
         }
         shared.pending_splits.lost();
         base::sometimes!("a replica that was replaced was deleted");
