@@ -112,6 +112,12 @@ def test_the_series_of_the_first_release_stay_and_get_no_company(page):
 
 
 @pytest.mark.long
+def test_the_buckets_of_a_latency_double_up_to_nine_minutes(page):
+    ends = re.findall(r'^holdfast_sql_statement_seconds_bucket\{le="(.*?)"', page, re.M)
+    assert [float(end) for end in ends] == [2**power / 1e6 for power in range(30)] + [float("inf")]
+
+
+@pytest.mark.long
 def test_the_manual_lists_exactly_the_metrics_that_exist(page):
     known, kinds = series(page), dict(re.findall(r"^# TYPE ((?:holdfast|process)_\w+) (\w+)", page, re.M))
     existing = {name: (kind, set(known.get(name, known.get(f"{name}_count"))[0])) for name, kind in kinds.items()}

@@ -83,8 +83,8 @@ impl FloatGauge {
 
 /// The last bucket with an upper end reaches to six days.
 const BUCKETS: usize = 40;
-/// Prometheus gets those up to 8 s, because each is a series.
-const RENDERED_BUCKETS: usize = 24;
+/// Prometheus gets those up to nine minutes, because each is a series.
+const RENDERED_BUCKETS: usize = 30;
 
 #[derive(Debug)]
 struct HistogramCells {
@@ -213,9 +213,10 @@ impl Registry {
                 _ => "histogram",
             };
             let full_name = format!("holdfast_{name}");
-            family.render(&mut out, &full_name, kind, family.help);
+            family.render(&mut out, &full_name, kind, family.help, RENDERED_BUCKETS);
             if let Some((old_name, kind)) = released::name_and_kind(name, kind) {
-                family.render(&mut out, old_name, kind, &format!("The old name of {full_name}."));
+                let help = format!("The old name of {full_name}.");
+                family.render(&mut out, old_name, kind, &help, released::BUCKETS);
             }
         }
         process::render(&mut out);
@@ -224,7 +225,7 @@ impl Registry {
 }
 
 impl Family {
-    fn render(&self, out: &mut String, name: &str, kind: &str, help: &str) {
+    fn render(&self, out: &mut String, name: &str, kind: &str, help: &str, buckets: usize) {
         let _ = writeln!(out, "# HELP {name} {help}\n# TYPE {name} {kind}");
         for (labels, metric) in &self.series {
             let braced = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
@@ -232,22 +233,22 @@ impl Family {
                 Metric::Counter(c) => drop(writeln!(out, "{name}{braced} {}", c.get())),
                 Metric::Gauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
                 Metric::FloatGauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
-                Metric::Histogram(h) => render_histogram(out, name, labels, h),
+                Metric::Histogram(h) => render_histogram(out, name, labels, h, buckets),
             }
         }
     }
 }
 
-fn render_histogram(out: &mut String, name: &str, labels: &str, h: &Histogram) {
+fn render_histogram(out: &mut String, name: &str, labels: &str, h: &Histogram, buckets: usize) {
     let sep = if labels.is_empty() { "" } else { "," };
     let mut seen = 0;
     let in_bucket = |i: usize| sum_of(h.0.iter().map(|cells| &cells.buckets[i]));
-    for i in 0..RENDERED_BUCKETS {
+    for i in 0..buckets {
         seen += in_bucket(i);
         let le = (1u64 << i) as f64 / 1e6;
         let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"{le}\"}} {seen}");
     }
-    let count = seen + (RENDERED_BUCKETS..=BUCKETS).map(in_bucket).sum::<u64>();
+    let count = seen + (buckets..=BUCKETS).map(in_bucket).sum::<u64>();
     let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"+Inf\"}} {count}");
     let braced = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
     let sum = sum_of(h.0.iter().map(|cells| &cells.sum_nanos)) as f64 / 1e9;
@@ -317,6 +318,11 @@ mod tests {
         assert_eq!((counter.get(), histogram.count()), (10, 5));
         counter.raise_to(12);
         assert_eq!(counter.get(), 12);
+        assert!(
+            registry
+                .render()
+                .contains("{le=\"33.554432\"} 0\nholdfast_call_seconds_bucket{le=\"67.108864\"} 5\n")
+        );
         assert!(registry.render().contains("call_seconds_sum 300\nholdfast_call_seconds_count 5\n"));
     }
 }

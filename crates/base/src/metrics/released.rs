@@ -2,6 +2,9 @@
 //!
 //! The list is frozen: a new metric gets no such name.
 
+/// The buckets of a histogram under such a name. The last one ends at 8.4 s.
+pub(super) const BUCKETS: usize = 24;
+
 /// Metrics whose name was the same, without the prefix. Sorted.
 const SAME: [&str; 41] = [
     "gc_versions_total",
