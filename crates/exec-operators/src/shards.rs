@@ -1,4 +1,4 @@
-//! What the scans of indexes in shards have in common (docs/internals/round-trips.md).
+//! What the scans of indexes in shards have in common (docs/internals/shard-reads.md).
 
 mod merge;
 

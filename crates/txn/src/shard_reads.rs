@@ -1,4 +1,4 @@
-//! Reads of tables that have a span in each of many shards (docs/internals/round-trips.md).
+//! Reads of tables that have a span in each of many shards (docs/internals/shard-reads.md).
 
 use std::sync::Arc;
 
