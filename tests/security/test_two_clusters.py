@@ -206,8 +206,8 @@ class Reader:
         browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), tls, urllib.request.HTTPCookieProcessor())
         origin = f"https://{self.node.http_addr}"
         browser.open(f"{origin}/login", urllib.parse.urlencode({"user": "reader", "password": "p"}).encode(), 60).close()
-        server = ROOT / "crates/server/src"
-        sources = "".join(path.read_text() for path in [server / "http.rs", server / "console.rs", *(server / "console").rglob("*.rs")])
+        files = [ROOT / "crates/server/src/http.rs", *(ROOT / "crates/web-console/src").rglob("*.rs")]
+        sources = "".join(path.read_text() for path in files)
         routes = set(re.findall(r'"(/[a-z][a-z./-]*|/)"', sources))
         assert {"/metrics", "/sessions", "/history"} <= routes
         ids = self.rows("SELECT DISTINCT queryid FROM holdfast_execution_history WHERE query ~ '^SELECT count.* FROM public.closed '")

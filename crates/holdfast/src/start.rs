@@ -290,6 +290,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     report_start(&settings, known.is_none());
     listening.set_identity(known);
     listening.set_admin_api(admin_api::serve);
+    listening.set_pages(web_console::router);
     dir.empty_temporary()?;
     if settings.history_bytes == 0 {
         dir.delete_history();

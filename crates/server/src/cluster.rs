@@ -48,7 +48,7 @@ pub mod range_request;
 pub mod range_status;
 pub mod range_transport;
 pub mod rediscovery;
-pub(crate) mod regions;
+pub mod regions;
 pub mod replica_gc;
 pub(crate) mod replica_leases;
 pub mod replication;

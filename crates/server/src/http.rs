@@ -20,7 +20,6 @@ use tokio_util::sync::CancellationToken;
 use tower_service::Service as _;
 
 pub use self::hosts::Hosts;
-use crate::console::Peer;
 
 /// The state of the node that the endpoints report.
 pub struct Health {
@@ -114,6 +113,10 @@ impl Health {
             && self.running.get().is_some_and(|running| (running.alive)() && (running.ready_in_region)())
     }
 }
+
+/// The address of a client. Each request must carry it as `ConnectInfo<Peer>`, because the rules for logins need it.
+#[derive(Clone)]
+pub struct Peer(pub String);
 
 /// Adapts a port to axum.
 struct Port(Box<dyn Listener>);

@@ -1,4 +1,4 @@
-//! [`WorsePlan`]: a statement has got a much slower plan. [`PlanWatch`] notices that at each node.
+//! [`WorsePlan`]: a statement has got a much slower plan. `PlanWatch` notices that at each node.
 //!
 //! The event outlasts the records of the quicker plan, so the console can name the problem for as long as the slower
 //! plan runs. It has only ids and times, and it is an event of the node: only those who see all statements see it.
@@ -29,9 +29,13 @@ pub fn is_much_slower(new_millis: f64, old_millis: f64) -> bool {
 pub struct WorsePlan {
     /// The end of the first interval with the slower plan.
     pub since: i64,
+    /// The database of the statement.
     pub database: u32,
+    /// Its fingerprint.
     pub query_id: u64,
+    /// The slower plan.
     pub plan_id: u64,
+    /// The quicker plan.
     pub earlier_plan_id: u64,
     /// The mean time of a call with the earlier plan, without waits for locks.
     pub earlier_work_us: u64,
@@ -70,7 +74,7 @@ impl WorsePlan {
 
 /// What the plans of the statements of one node have cost.
 #[derive(Default)]
-pub struct PlanWatch {
+pub(crate) struct PlanWatch {
     /// By database and fingerprint.
     statements: BTreeMap<(u32, u64), Watched>,
 }

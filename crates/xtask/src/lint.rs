@@ -54,6 +54,6 @@ fn javascript() -> Result<()> {
     });
     std::fs::write(&project, settings.to_string())?;
     run_command(Command::new(modules.join(".bin/tsc")).arg("--project").arg(project))?;
-    let console = root().join("crates/server/src/console/tsconfig.json");
+    let console = root().join("crates/web-console/src/tsconfig.json");
     run_command(Command::new(modules.join(".bin/tsc")).arg("--project").arg(console))
 }

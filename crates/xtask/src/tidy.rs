@@ -79,6 +79,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("server", 16),
     ("sink-clients", 16),
     ("admin-api", 17),
+    ("web-console", 17),
     ("holdfast", 18),
     ("sim", 17),
     ("xtask", 99),

@@ -216,7 +216,7 @@ impl ClusterView for RangeStatuses {
 }
 
 /// Whether these ranges, in key order, contain all keys of the span.
-pub(crate) fn covers(ranges: &[RangeStatus], span: &Span) -> bool {
+pub fn covers(ranges: &[RangeStatus], span: &Span) -> bool {
     let mut at: &Key = &span.start;
     for range in ranges {
         if range.descriptor.span.start > *at {

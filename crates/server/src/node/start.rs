@@ -57,6 +57,7 @@ use crate::config::Config;
 use crate::debug_bundle::BundleSource;
 use crate::external_io::NodeStores;
 use crate::listen::Port;
+use crate::pages::{self, Pages};
 use crate::placement::balancer::Balancer;
 use crate::placement::overview::Overview;
 use crate::placement::reporter::Reporter;
@@ -67,7 +68,7 @@ use crate::recorder::Recorder;
 use crate::recovery::{self, Recovery};
 use crate::repair::{self, Repair};
 use crate::sickness::{self, Watchdog};
-use crate::{audit_file, clock, console, gc, http, listen, memory_guard, reload};
+use crate::{audit_file, clock, gc, http, listen, memory_guard, reload};
 
 /// While a start waits for its ranges, it logs this often what it waits for. It waits without limit, because the other
 /// nodes may start much later.
@@ -98,6 +99,7 @@ pub struct Listening {
     rpc_port: Port,
     rpc_pending: Pending,
     admin_api: AdminApi,
+    pages: Pages,
     http_addr: String,
     http: JoinHandle<()>,
     running: StopOnDrop,
@@ -140,6 +142,7 @@ impl Listening {
             rpc_port,
             rpc_pending,
             admin_api: |calls| -> Arc<dyn rpc::Admin> { Arc::new(calls) },
+            pages: |_| axum::Router::new(),
             http_addr: http_port.addr,
             http,
             running,
@@ -154,6 +157,11 @@ impl Listening {
     /// Adds gRPC services to the rpc port. Without them, it answers only `Ask`.
     pub fn set_admin_api(&mut self, api: AdminApi) {
         self.admin_api = api;
+    }
+
+    /// Adds pages to the HTTP port. Without them, it serves only health checks and metrics.
+    pub fn set_pages(&mut self, pages: Pages) {
+        self.pages = pages;
     }
 
     /// See [`Node::start`].
@@ -185,6 +193,7 @@ impl Listening {
                 rpc_port,
                 rpc_pending,
                 admin_api,
+                pages,
                 http_addr,
                 http,
                 running,
@@ -207,6 +216,7 @@ impl Listening {
                 writes: PendingWrites::default(),
                 is_disk_full: Arc::default(),
                 gateway: Arc::default(),
+                pages,
             };
             start.join_service.set_log_filter(start.config.telemetry.log_filter.clone());
             *start.join_service.bundle_source.lock() = BundleSource::new(&start.config, &start.health);
@@ -255,6 +265,7 @@ struct Start {
     is_disk_full: Arc<AtomicBool>,
     /// For the watchdog, which starts earlier.
     gateway: Arc<OnceLock<Weak<Gateway>>>,
+    pages: Pages,
 }
 
 /// This node as a member of its cluster.
@@ -826,7 +837,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         self.health.add_gauges(health::node_gauges(&status, &self.engines, &gateway, &memory, &self.metrics));
         self.health.add_gauges(health::session_gauges(&node));
         self.gateway.get_or_init(|| Arc::downgrade(&gateway));
-        let pages = console::router(console::Parts {
+        let pages = (self.pages)(pages::Parts {
             sql: node.clone(),
             gateway: gateway.clone(),
             publisher: publisher.clone(),

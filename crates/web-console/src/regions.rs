@@ -4,22 +4,22 @@ use std::collections::BTreeMap;
 
 use base::NodeId;
 use proto::RangeStatus;
+use server::cluster::regions::{self, Distances};
+use server::pages::Parts;
 
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, table, text};
 use super::units;
-use crate::cluster::calls::Call;
-use crate::cluster::peers::Peers;
-use crate::cluster::regions::{self, Distances};
 
 /// The table of regions. Empty if all nodes are in one.
-pub async fn section(peers: &Peers, ranges: &[RangeStatus]) -> Html {
+pub async fn section(parts: &Parts, ranges: &[RangeStatus]) -> Html {
+    let peers = &parts.ranges.peers;
     let network = peers.network();
     let all = regions::nodes(network);
     if all.len() < 2 {
         return text("");
     }
-    let answers = peers.ask_all(&Call::distances()).await.found;
+    let answers = parts.distances_of_others().await.found;
     let measured: BTreeMap<NodeId, Distances> =
         answers.into_iter().chain([(peers.me().node, regions::distances(network))]).collect();
     let rows = all.iter().map(|(region, nodes)| {

@@ -8,14 +8,13 @@ use base::{GroupId, NodeId, Span};
 use exec::KeyNames;
 use exec::table_reports::TableName;
 use proto::{RangeMode, RangeStatus};
+use server::cluster::range_status::covers;
+use server::placement::overview::RangeCosts;
 
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, code, optional, table, text};
 use super::layout::{Page, choices, note, only_table, paged, search, warning};
 use super::{Visit, units};
-use crate::cluster::calls::Call;
-use crate::cluster::range_status::covers;
-use crate::placement::overview::RangeCosts;
 
 const LIST_WITHIN: Duration = Duration::from_secs(10);
 /// As in SHOW HOT RANGES.
@@ -201,11 +200,7 @@ pub async fn all(visit: &Visit<'_>) -> Html {
 /// What the planner, which leads the first range, has measured for these ranges.
 async fn costs(visit: &Visit<'_>, listed: &Listed, ranges: Vec<GroupId>) -> Option<RangeCosts> {
     let planner = listed.as_ref().ok()?.first()?.leaseholder?;
-    let status = &visit.parts().ranges;
-    if planner == status.store.node() {
-        return Some(status.overview.costs(&ranges));
-    }
-    status.peers.look_up(planner, &Call::range_costs(ranges)).await
+    visit.parts().range_costs(planner, ranges).await
 }
 
 /// The page of the busiest ranges.
@@ -259,7 +254,7 @@ pub async fn hot(visit: &Visit<'_>) -> Html {
 /// The page of splits, merges and moves.
 pub async fn decisions(visit: &Visit<'_>) -> Html {
     let status = &visit.parts().ranges;
-    let others = status.peers.ask_all(&Call::range_log()).await;
+    let others = visit.parts().range_logs_of_others().await;
     let mut events = status.overview.log().events();
     events.extend(others.found.into_iter().flat_map(|(_, events)| events));
     events.sort_by_key(|event| std::cmp::Reverse(event.at));

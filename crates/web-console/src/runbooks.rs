@@ -9,7 +9,7 @@ use super::request::Fields;
 
 macro_rules! runbooks {
     ($($name:literal),* $(,)?) => {
-        &[$(($name, include_str!(concat!("../../../../docs/operate/runbooks/", $name, ".md")))),*]
+        &[$(($name, include_str!(concat!("../../../docs/operate/runbooks/", $name, ".md")))),*]
     };
 }
 

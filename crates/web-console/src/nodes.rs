@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use base::NodeId;
 use proto::RangeMode;
+use server::cluster::inspection::NodeFacts;
 
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, optional, table, text};
@@ -11,7 +12,6 @@ use super::layout::{note, tile, warning};
 use super::outage_problems::Present;
 use super::overview::Overview;
 use super::{Visit, problems, ranges, regions, units};
-use crate::cluster::inspection::{Inspection, NodeFacts};
 
 /// The part of one node in all ranges.
 #[derive(Clone, Copy, Default)]
@@ -25,9 +25,8 @@ struct Share {
 pub async fn page(visit: &Visit<'_>) -> Html {
     let status = &visit.parts().ranges;
     let (network, me) = (status.peers.network(), status.store.node());
-    let call = Inspection::node();
     let (others, listed, conflicts, overview) = tokio::join!(
-        status.peers.ask_all(&call),
+        visit.parts().facts_of_others(),
         ranges::list(visit),
         unasked_conflicts(visit),
         visit.console.overviews.get(visit, "", Box::pin(Overview::new(visit)))
@@ -35,7 +34,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
     let facts: BTreeMap<NodeId, NodeFacts> =
         others.found.into_iter().chain([(me, visit.here().facts())]).collect();
     let all = listed.as_deref().unwrap_or_default();
-    let regions = regions::section(&status.peers, all).await;
+    let regions = regions::section(visit.parts(), all).await;
     let mut shares: BTreeMap<NodeId, Share> = BTreeMap::new();
     for range in all {
         for replica in &range.descriptor.replicas {
@@ -147,8 +146,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
 
 /// A warning for each database whose clients have got 40001 without asking for SERIALIZABLE, at any node.
 async fn unasked_conflicts(visit: &Visit<'_>) -> Html {
-    let call = Inspection::unasked_conflicts();
-    let others = visit.parts().ranges.peers.ask_all(&call).await;
+    let others = visit.parts().unasked_conflicts_of_others().await;
     let mut databases = visit.parts().sql.unasked_conflicts_here();
     databases.extend(others.found.into_iter().flat_map(|(_, names)| names));
     databases.sort();

@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 macro_rules! html {
     // `concat!` keeps `{name}` from capturing a variable, which would not be escaped.
     ($markup:literal $(, $value:expr)* $(,)?) => {
-        $crate::console::html::Html::from_macro(format_args!(
-            concat!($markup) $(, $crate::console::html::Content::markup(&$value))*
+        $crate::html::Html::from_macro(format_args!(
+            concat!($markup) $(, $crate::html::Content::markup(&$value))*
         ))
     };
 }

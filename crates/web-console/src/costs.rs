@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use base::NodeId;
 use history::StatementInterval;
+use server::worse_plans::{CALLS_MIN, is_much_slower};
 
 use super::past::micros;
-use crate::worse_plans::{CALLS_MIN, is_much_slower};
 
 /// Each plan is compared with each other one, and a statement can have a plan for each of thousands of schemas.
 pub const PLANS_MAX: usize = 100;

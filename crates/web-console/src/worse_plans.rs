@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::StatementInterval;
+use server::worse_plans::{CALLS_MIN, WorsePlan};
 
 use super::costs::{self, Cost};
 use super::html::{Tone, code, small};
@@ -10,7 +11,6 @@ use super::past::Past;
 use super::problems::{NAMED_MAX, Problem, State};
 use super::window::{SECOND, Window};
 use super::{Visit, statement, units};
-use crate::worse_plans::{CALLS_MIN, WorsePlan};
 
 const STATEMENT_BYTES_MAX: usize = 100;
 /// The evidence of an old change has this much time on each side of it.

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::NodeId;
 use history::Event;
+use server::cluster::outage_log::LOST_AFTER;
 
 use super::window::SECOND;
-use crate::cluster::outage_log::LOST_AFTER;
 
 /// A node that has started notices a lasting outage within this time.
 const NOTICED_WITHIN: i64 = 30 * SECOND;

@@ -10,7 +10,6 @@ use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, code, optional, table, text};
 use super::layout::{note, paged, tile};
 use super::{Visit, units};
-use crate::cluster::inspection::Inspection;
 
 const STATEMENT_BYTES_MAX: usize = 1024;
 /// The number of sessions that are named in one cell.
@@ -27,8 +26,8 @@ struct Row<'a> {
 
 pub async fn page(visit: &Visit<'_>) -> Html {
     let ranges = &visit.parts().ranges;
-    let call = Inspection::work();
-    let (mut all, blocked) = tokio::join!(ranges.peers.ask_all(&call), visit.parts().sql.cluster_blockers());
+    let (mut all, blocked) =
+        tokio::join!(visit.parts().work_of_others(), visit.parts().sql.cluster_blockers());
     let blocked = blocked.found;
     all.found.push((ranges.store.node(), visit.here().work()));
     let mut blocks: BTreeMap<i32, BTreeSet<i32>> = BTreeMap::new();

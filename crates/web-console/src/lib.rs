@@ -47,9 +47,9 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use exec::statement_stats::StatementReport;
 use exec::{Gathered, Observer};
-use gateway::Gateway;
 use proto::RangeStatus;
-use range::WaitGraph;
+use server::cluster::inspection::Inspected;
+use server::pages::{Parts, Peer};
 
 use self::html::Html;
 use self::layout::{Frame, Page};
@@ -59,8 +59,6 @@ use self::past::Shared;
 use self::recent::Recent;
 use self::request::Fields;
 use self::window::Window;
-use crate::cluster::inspection::Inspected;
-use crate::cluster::range_status::RangeStatuses;
 
 /// A page that needs longer shows an error. Its calls to other nodes have shorter limits.
 const PAGE_WITHIN: Duration = Duration::from_secs(15);
@@ -76,24 +74,6 @@ const HEADERS: [(HeaderName, &str); 4] = [
     (header::REFERRER_POLICY, "same-origin"),
     (header::CACHE_CONTROL, "no-store"),
 ];
-
-/// What the console is made of.
-pub struct Parts {
-    /// The SQL layer of this node.
-    pub sql: Arc<exec::Node>,
-    /// Checks logins.
-    pub gateway: Arc<Gateway>,
-    /// The replication slots.
-    pub publisher: Arc<publisher::Service>,
-    /// The ranges, and the other nodes.
-    pub ranges: RangeStatuses,
-    /// The waits for row locks in the ranges that this node leads.
-    pub waits: Arc<WaitGraph>,
-}
-
-/// The address of a client. Each request must carry it as `ConnectInfo<Peer>`, because the rules for logins need it.
-#[derive(Clone)]
-pub struct Peer(pub String);
 
 struct Console {
     parts: Parts,
@@ -115,7 +95,7 @@ struct Visit<'a> {
     now: i64,
 }
 
-/// The pages of the console.
+/// The pages of the console. See [`server::Listening::set_pages`].
 pub fn router(parts: Parts) -> Router {
     let console = Console {
         parts,
@@ -129,9 +109,9 @@ pub fn router(parts: Parts) -> Router {
         get(move || async move { ([(header::CONTENT_TYPE, kind)], text) })
     };
     let mut router = Router::new()
-        .route("/console.css", file("text/css; charset=utf-8", include_str!("console/console.css")))
-        .route("/console.js", file("text/javascript; charset=utf-8", include_str!("console/console.js")))
-        .route("/icon.svg", file("image/svg+xml", include_str!("console/icon.svg")))
+        .route("/console.css", file("text/css; charset=utf-8", include_str!("console.css")))
+        .route("/console.js", file("text/javascript; charset=utf-8", include_str!("console.js")))
+        .route("/icon.svg", file("image/svg+xml", include_str!("icon.svg")))
         .route("/login", get(login::form).post(login::log_in))
         .route("/logout", post(login::log_out));
     for page in Page::MENU.into_iter().chain(Page::LINKED) {
