@@ -52,6 +52,43 @@ def test_migrations_and_temporary_tables_leave_the_heap_flat(start):
     assert last - middle < 3 * MIB + rounds / 3 * 8192
 
 
+def settled_heap(node):
+    """The lowest of several values of the gauge, which follows once a second."""
+    readings = [node.metrics()[HEAP]]
+
+    def has_changed_enough():
+        if (reading := node.metrics()[HEAP]) != readings[-1]:
+            readings.append(reading)
+        return len(readings) > 3
+
+    eventually(has_changed_enough)
+    return min(readings[1:])
+
+
+@pytest.mark.long
+def test_migrations_of_wide_tables_with_columns_of_all_kinds_of_types_keep_no_row_types(start):
+    """The check of a table with a domain or a composite type kept the row type of each of its versions."""
+    node = start(flags=FLAGS)
+    columns = ", ".join(f"c{n} int" for n in range(1000))
+    with node.connect() as session:
+
+        def heap_after(rounds):
+            for _ in range(rounds):
+                session.execute("""CREATE TYPE state AS ENUM ('new'); CREATE DOMAIN amount AS int CHECK (VALUE > 0);
+                                   CREATE TYPE price AS (net amount); CREATE TYPE span AS RANGE (subtype = float8)""")
+                session.execute(f"CREATE TABLE orders (state state, amount amount, price price, span span, {columns})")
+                for change in ("ALTER TYPE state ADD VALUE 'paid'", "ALTER TYPE price ADD ATTRIBUTE tax amount",
+                               "ALTER TABLE orders ADD note text", "ALTER TABLE orders DROP c7"):
+                    session.execute(change)
+                session.execute("INSERT INTO orders VALUES ('paid', 1, (2, 3), '[4,5]')")
+                session.execute("DROP TABLE orders; DROP TYPE state, price, span; DROP DOMAIN amount")
+            return settled_heap(node)
+
+        before, after = heap_after(20), heap_after(40)
+    print(f"the heap went from {before / MIB:.1f} to {after / MIB:.1f} MiB")
+    assert after - before < 5 * MIB
+
+
 @pytest.mark.long
 def test_the_versions_of_an_enum_share_their_values(start):
     node = start(flags=FLAGS)

@@ -62,11 +62,37 @@ pub struct CompositeDefinition {
 pub struct CompositeType {
     definition: CompositeDefinition,
     names: Arc<[SmolStr]>,
-    depth: usize,
-    all_fields: usize,
+    extent: Extent,
     has_domains: bool,
     has_collations: bool,
     facts: OnceLock<TypeFacts>,
+}
+
+/// The levels and the fields of a composite type, with those of all nested types.
+#[derive(Clone, Copy, Debug)]
+pub struct Extent {
+    depth: usize,
+    all_fields: usize,
+}
+
+impl Extent {
+    /// That of a type whose fields have these types.
+    pub fn of_fields(types: impl Iterator<Item = Type>) -> Extent {
+        let mut extent = Extent { depth: 1, all_fields: 0 };
+        for ty in types {
+            extent.all_fields = extent.all_fields.saturating_add(1);
+            if let Some(inner) = ty.innermost().composite() {
+                extent.depth = extent.depth.max(1 + inner.extent.depth);
+                extent.all_fields = extent.all_fields.saturating_add(inner.extent.all_fields);
+            }
+        }
+        extent
+    }
+
+    /// Whether it is within [`DEPTH_MAX`] and [`FIELDS_MAX`].
+    pub fn is_within_limits(self) -> bool {
+        self.depth <= DEPTH_MAX && self.all_fields <= FIELDS_MAX
+    }
 }
 
 static KNOWN: Interner<CompositeType> = Interner::new();
@@ -115,11 +141,9 @@ impl CompositeType {
     fn new(definition: CompositeDefinition) -> CompositeType {
         let fields = &definition.fields;
         let names: Arc<[SmolStr]> = fields.iter().map(|field| field.name.clone()).collect();
-        let nested = || fields.iter().filter_map(|field| field.ty.ty.innermost().composite());
         CompositeType {
             names: Arc::clone(FIELD_NAMES.intern(names, Ord::cmp, Box::new)),
-            depth: 1 + nested().map(|inner| inner.depth).max().unwrap_or(0),
-            all_fields: nested().fold(fields.len(), |n, inner| n.saturating_add(inner.all_fields)),
+            extent: Extent::of_fields(fields.iter().map(|field| field.ty.ty)),
             has_domains: fields.iter().any(|field| field.ty.has_domains()),
             has_collations: fields.iter().any(|field| field.ty.has_collations()),
             facts: OnceLock::new(),
@@ -149,7 +173,7 @@ impl CompositeType {
 
     /// Whether it is within [`DEPTH_MAX`] and [`FIELDS_MAX`].
     pub fn is_within_limits(&self) -> bool {
-        self.depth <= DEPTH_MAX && self.all_fields <= FIELDS_MAX
+        self.extent.is_within_limits()
     }
 
     pub(crate) fn has_domains(&self) -> bool {

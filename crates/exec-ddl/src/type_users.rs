@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use catalog::user_types::{renewed_value, values_name_type};
 use catalog::*;
-use datum::composite::{CompositeType, DEPTH_MAX};
+use datum::composite::{CompositeType, DEPTH_MAX, Extent};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use exec_state::expressions;
@@ -34,7 +34,8 @@ impl Ddl<'_> {
         if self.catalog().base_type(own).domain().is_some() {
             return Err(too_complex(&ty.name));
         }
-        self.check_parts((ty.id, ty.schema, &ty.name), own.ty, &ty.kind.parts())
+        let is_within_limits = own.ty.innermost().composite().is_none_or(CompositeType::is_within_limits);
+        self.check_parts((ty.id, ty.schema, &ty.name), is_within_limits, &ty.kind.parts())
     }
 
     /// Checks a table or view that has just been written as a type.
@@ -57,14 +58,17 @@ impl Ddl<'_> {
         if parts.is_empty() {
             return Ok(());
         }
-        self.check_parts((table.id, table.schema, &table.name), self.catalog().row_type(table), &parts)
+        // Without the row type itself: the process would keep one for each version of the table.
+        let columns = table.columns.iter().filter(|column| !column.hidden);
+        let extent = Extent::of_fields(columns.map(|column| self.catalog().present_type(column.ty.ty)));
+        self.check_parts((table.id, table.schema, &table.name), extent.is_within_limits(), &parts)
     }
 
     /// A type must not contain itself, be nested too deep, or live longer than its parts.
     fn check_parts(
         &self,
         (id, schema, name): (DescriptorId, DescriptorId, &str),
-        own: Type,
+        is_within_limits: bool,
         parts: &[ColumnType],
     ) -> Result<()> {
         let catalog = self.catalog();
@@ -84,7 +88,7 @@ impl Ddl<'_> {
                 return Err(Error::unsupported("a temporary type in an object that is not temporary"));
             }
         }
-        if own.innermost().composite().is_some_and(|own| !own.is_within_limits()) {
+        if !is_within_limits {
             return Err(too_complex(name));
         }
         Ok(())
