@@ -6,7 +6,7 @@
 //!            scans and exports ◄── backing_up ──► files (`backup-files`) ──► a store (`external-storage`)
 //!            transactions      ◄── restoring  ◄──┘
 //! ```
-//! This crate moves keys and values. `catalog::backup` says which ones, and `exec_state::restore` what they become.
+//! This crate moves keys and values. `catalog::backup` says which ones, and the crate `restore` what they become.
 
 mod backing_up;
 mod destination;

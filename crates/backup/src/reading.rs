@@ -5,8 +5,8 @@ use base::{Key, Span, Timestamp};
 use catalog::backup::{Scope, snapshot_of};
 use catalog::keys;
 use datum::error::sqlstate;
-use exec::restore::Source;
 use jobs::{Result, decode};
+use restore::Source;
 use serde::{Deserialize, Serialize};
 
 use crate::Service;

@@ -13,10 +13,11 @@ use std::sync::Arc;
 use backup_files::{ChainKey, Collection, Keyring, Layer, Totals};
 use bytes::Bytes;
 use datum::error::sqlstate;
-use exec::restore::{Options, Plan, Source};
+use exec::restore_options::Options;
 use external_storage::Location;
 use jobs::{Error, JobId, Outcome, PieceRun, Problem, Result, Run, Stage, Worker, decode, encode};
 use proto::BoxFuture;
+use restore::{Plan, Source};
 use serde::{Deserialize, Serialize};
 
 use crate::reading::PathEnds;
@@ -96,7 +97,7 @@ impl Worker for RestoreWorker {
             };
             let saver = job.saver();
             let within = within(move |txn, _: &()| saver.save_in(txn, encode(&Checkpoint::Abandoned)));
-            Ok(self.0.node().abandon_restore(&plan, &within).await?)
+            Ok(restore::abandon(self.0.node(), &plan, &within).await?)
         })
     }
 }
@@ -111,7 +112,7 @@ fn attempt<'a, T>(work: impl Future<Output = Result<T>> + Send + 'a) -> BoxFutur
     })
 }
 
-/// Gives a closure the signature that [`exec::restore::Within`] has.
+/// Gives a closure the signature that [`restore::Within`] has.
 fn within<T, F>(body: F) -> F
 where
     F: for<'t> Fn(&'t mut txn::Transaction, &'t T) -> BoxFuture<'t, txn::Result<()>>,
@@ -147,12 +148,12 @@ impl Service {
                 let within = within(move |txn, plan: &Plan| {
                     saver.save_in(txn, encode(&Checkpoint::Reserved(plan.clone())))
                 });
-                node.prepare_restore(&input.source, &details.options, &within).await?
+                restore::prepare(node, &input.source, &details.options, &within).await?
             }
         };
         let from: Vec<_> = plan.moves.iter().map(|moved| moved.from.clone()).collect();
         if job.stage() < WRITING {
-            node.place_restore(&plan).await?;
+            restore::place(node, &plan).await?;
             let stage = Stage { number: WRITING, activity: "writing rows".to_owned(), percent: 0..100 };
             job.begin_stage(stage, spans::pieces_of_files(&input.path, &from, &input.collection.limits))
                 .await?;
@@ -166,7 +167,7 @@ impl Service {
             let (plan, warnings) = (saved_plan.clone(), warnings.iter().map(Problem::from).collect());
             saver.commit_in(txn, encode(&Checkpoint::Published { plan, totals, warnings }))
         });
-        let warnings = node.publish_restore(&input.source, &details.options, &plan, &within).await?;
+        let warnings = restore::publish(node, &input.source, &details.options, &plan, &within).await?;
         Ok((plan, totals, warnings))
     }
 }

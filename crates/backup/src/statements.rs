@@ -225,7 +225,7 @@ impl Service {
         }
         let (path, at) = collection.path(restore.backup.as_deref(), restore.as_of).await.or_job_error()?;
         let path = collection.layers(path).await.or_job_error()?;
-        self.node().check_restore(&self.source(&collection, &path, at).await?, &restore.options).await?;
+        restore::check(self.node(), &self.source(&collection, &path, at).await?, &restore.options).await?;
         let (full, key) = (path[0].manifest.name.clone(), path[0].key.clone());
         let details = encode(&restoring::Details {
             location,

@@ -7,8 +7,8 @@ use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::api::Severity;
-use exec_state::restore::DatabaseCopy;
 use proto::ScanRows;
+use restore::DatabaseCopy;
 use txn::ScanOptions;
 
 use super::Ddl;

@@ -100,7 +100,7 @@ pub struct Caller {
 #[derive(Clone, Debug)]
 pub struct Restore {
     /// The objects, and their new names.
-    pub options: crate::restore::Options,
+    pub options: crate::restore_options::Options,
     /// From where.
     pub from: Collection,
     /// The path of a full backup. `None` is LATEST.

@@ -61,7 +61,7 @@ pub fn numbers(key: &Key) -> Result<(u32, u32)> {
 }
 
 /// Whether a key of large objects has an owner and privileges as its value.
-pub(crate) fn is_metadata(key: &Key) -> bool {
+pub fn is_metadata(key: &Key) -> bool {
     key.as_bytes().get(5..9) == Some(&(Part::Metadata as u32).to_be_bytes()[..])
 }
 

@@ -67,7 +67,7 @@ pub mod range_parts;
 pub mod regions;
 pub mod remedies;
 pub mod replay_metrics;
-pub mod restore;
+pub mod restore_options;
 mod rmw_prediction;
 pub mod row_ttl;
 pub mod running_ids;

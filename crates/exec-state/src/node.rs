@@ -387,6 +387,11 @@ impl Node {
         })
     }
 
+    /// A process id for work without a client. Those of clients are not negative.
+    pub fn background_pid(&self) -> i32 {
+        (self.env.rng().next_u64() as i32) | i32::MIN
+    }
+
     /// Says whether this is the only gateway node of the cluster. Then no other node has sessions, or leaves temporary
     /// tables behind. Set it to `false` before another gateway serves its first session.
     pub fn set_sole_gateway(&self, sole: bool) {

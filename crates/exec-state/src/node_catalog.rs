@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::Timestamp;
 use catalog::Snapshot;
 use datum::Result;
 use datum::error::sqlstate;
@@ -37,6 +38,15 @@ impl Node {
             let (txn, catalog) = transaction::begin_exactly(&self.catalog, options).await?;
             Ok((Tx::detached_from(txn, catalog.clone(), &self.catalog), catalog))
         })
+    }
+
+    /// The catalog at a timestamp.
+    ///
+    /// # Errors
+    /// 72000 if its versions have been removed.
+    pub fn catalog_at(&self, at: Timestamp) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
+        let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
+        Box::pin(async move { Ok(transaction::begin_exactly(&self.catalog, options).await?.1) })
     }
 
     /// The catalog now. As for a session, this takes a read lease, so the next call needs no message.

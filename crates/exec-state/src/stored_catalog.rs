@@ -363,7 +363,7 @@ impl StoredCatalog {
     }
 
     /// Reserves so many ids. Returns the first one.
-    pub(crate) async fn take_ids(&self, count: u32) -> Result<u32> {
+    pub async fn take_ids(&self, count: u32) -> Result<u32> {
         let taken = self
             .coordinator
             .run(TxnOptions::default(), |txn| Box::pin(take_ids_in(txn, FIRST_USER_ID, count)));
@@ -373,11 +373,7 @@ impl StoredCatalog {
 
 /// Reserves so many ids, none of them below `floor`. Returns the first id that had never been reserved, and the first
 /// of these.
-pub(crate) async fn take_ids_in(
-    txn: &mut txn::Transaction,
-    floor: u32,
-    count: u32,
-) -> txn::Result<(u32, u32)> {
+pub async fn take_ids_in(txn: &mut txn::Transaction, floor: u32, count: u32) -> txn::Result<(u32, u32)> {
     let found = txn.get(&[keys::next_id()], None).await?;
     let unused = read_version(found.into_iter().next()).map_err(txn::Error::User)?;
     let unused = u32::try_from(unused)
@@ -389,7 +385,8 @@ pub(crate) async fn take_ids_in(
     Ok((unused, first))
 }
 
-pub(crate) fn no_ids_left() -> Error {
+/// The error for a cluster that has used all ids.
+pub fn no_ids_left() -> Error {
     Error::new(datum::error::sqlstate::PROGRAM_LIMIT_EXCEEDED, "no ids are left for new objects")
 }
 
@@ -421,7 +418,7 @@ fn read_version(bytes: Option<Option<bytes::Bytes>>) -> Result<u64> {
 }
 
 /// The error for a DDL transaction that conflicts with another one.
-pub(crate) fn changed_concurrently() -> Error {
+pub fn changed_concurrently() -> Error {
     Error::new(
         datum::error::sqlstate::SERIALIZATION_FAILURE,
         "could not serialize access due to a concurrent change of the catalog",

@@ -11,9 +11,9 @@ use datum::{Error, Result};
 use exec_state::api::Startup;
 use exec_state::error::is_retryable;
 use exec_state::node::Node;
-use exec_state::restore::Plan;
 use exec_state::state::transaction;
 use proto::BoxFuture;
+use restore::Plan;
 use sql_eval::deparse::quote_name;
 use txn::TxnOptions;
 

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use backup_files::{Contents, Merge, SpanCursor, Sum, Totals};
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
-use exec::restore::{Plan, Rewriter};
 use jobs::{PieceRun, Result, decode, encode};
+use restore::{Plan, Rewriter};
 use serde::{Deserialize, Serialize};
 use txn::{ScanOptions, TxnOptions};
 

@@ -101,7 +101,7 @@ async fn store(
 }
 
 /// The schedule that deletes the expired keys of a database. `None` if there is no such database.
-pub(crate) fn schedule(catalog: &Snapshot, id: DescriptorId) -> Result<Option<OwnedSchedule>> {
+pub fn schedule(catalog: &Snapshot, id: DescriptorId) -> Result<Option<OwnedSchedule>> {
     let Some(database) = catalog.database_by_id(id) else { return Ok(None) };
     // Not the setting of a session or a role: that would change the schedule all the time.
     let stored = [Some(id), None].into_iter().filter_map(|of| catalog.settings_of(of, None));

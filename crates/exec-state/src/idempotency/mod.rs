@@ -16,7 +16,8 @@ use proto::{LockOptions, LockPurpose, LockStrength, LockWait};
 use security::sealing::sha256;
 use txn::{CommitStatus, ScanOptions, Transaction};
 
-pub(crate) use databases::{Databases, schedule};
+pub(crate) use databases::Databases;
+pub use databases::schedule;
 
 use crate::error::from_repeatable;
 use crate::node::Node;

@@ -10,8 +10,9 @@ use catalog::{DatabaseRegions, RegionPlace};
 use datum::{Error, Result};
 
 pub use self::fresh_values::FreshValues;
+pub use self::placing::keep_abandoned_places;
+pub(crate) use self::placing::release_former_places;
 pub use self::placing::{PendingPlaces, former_places};
-pub(crate) use self::placing::{keep_abandoned_places, release_former_places};
 pub use self::show::columns;
 use crate::node::Node;
 use crate::state::{SessionShared, StatementSession};

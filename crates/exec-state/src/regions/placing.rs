@@ -151,7 +151,7 @@ pub fn former_places(id: DescriptorId, database: DescriptorId, regions: &Databas
 }
 
 /// The same for the places in the reservation of a restore that is abandoned.
-pub(crate) async fn keep_abandoned_places(tx: &mut Tx, reservation: DescriptorId, node: &Node) -> Result<()> {
+pub async fn keep_abandoned_places(tx: &mut Tx, reservation: DescriptorId, node: &Node) -> Result<()> {
     let Some(Descriptor::Reservation(reservation)) = tx.catalog.get(reservation).cloned() else {
         return Ok(());
     };

@@ -436,7 +436,7 @@ impl Tx {
     }
 
     /// Writes descriptors that may need each other in any order. The caller locks their names.
-    pub(crate) fn put_all(&mut self, descriptors: Vec<(DescriptorId, Descriptor)>) -> Result<()> {
+    pub fn put_all(&mut self, descriptors: Vec<(DescriptorId, Descriptor)>) -> Result<()> {
         for (id, descriptor) in &descriptors {
             self.put(keys::descriptor(*id), encoding::encode(descriptor)?)?;
             self.note_change(*id, descriptor, false);

@@ -8,8 +8,9 @@ use bytes::Bytes;
 use catalog::backup::{PartKind, Scope, TableName, snapshot_of};
 use catalog::{Descriptor, keys};
 use datum::Error;
-use exec::restore::{Options, Plan, Request, Source, TableRequest};
+use exec::restore_options::{Options, Request, TableRequest};
 use proto::BoxFuture;
+use restore::{Plan, Source};
 use txn::{ScanOptions, Transaction, TxnOptions};
 
 use crate::support::{Client, World};
@@ -106,7 +107,7 @@ fn database(new_name: Option<&str>) -> Options {
 
 impl Backup {
     async fn fill(&self, world: &World, options: &Options) -> Result<Plan, Error> {
-        let plan = world.node.prepare_restore(&self.source, options, &nothing).await?;
+        let plan = restore::prepare(&world.node, &self.source, options, &nothing).await?;
         let rewriter = plan.rewriter(&self.source)?;
         let mut rows = Vec::new();
         for (at, moved) in plan.moves.iter().enumerate() {
@@ -126,7 +127,7 @@ impl Backup {
 
     /// Returns the messages of the warnings, one in each line.
     async fn publish(&self, world: &World, options: &Options, plan: &Plan) -> Result<String, Error> {
-        let warnings = world.node.publish_restore(&self.source, options, plan, &nothing).await?;
+        let warnings = restore::publish(&world.node, &self.source, options, plan, &nothing).await?;
         let warnings = exec::restored_keys::validate(&world.node, plan, warnings).await?;
         Ok(warnings.iter().map(|warning| format!("{}\n", warning.fields().message)).collect())
     }
@@ -137,7 +138,7 @@ impl Backup {
     }
 
     async fn refusal(&self, world: &World, options: Options) -> String {
-        let error = world.node.check_restore(&self.source, &options).await.expect_err("is refused");
+        let error = restore::check(&world.node, &self.source, &options).await.expect_err("is refused");
         format!("{} {}", error.code(), error.fields().message)
     }
 }
@@ -222,7 +223,7 @@ async fn a_cluster_is_restored_after_an_abandoned_restore_and_beside_another_one
     session.rows("ALTER ROLE root PASSWORD 'new'; ALTER ROLE root SET work_mem = '9MB'").await;
     let abandoned = backup.fill(&new, &cluster).await.unwrap();
     assert_eq!(new.node.zones(1).await.unwrap().zones().len(), 6, "the reserved storage has its zones");
-    new.node.abandon_restore(&abandoned, &nothing).await.unwrap();
+    restore::abandon(&new.node, &abandoned, &nothing).await.unwrap();
     assert_eq!(backup.publish(&new, &cluster, &abandoned).await.unwrap_err().code(), "55000");
 
     let (first, second) =
@@ -231,7 +232,7 @@ async fn a_cluster_is_restored_after_an_abandoned_restore_and_beside_another_one
     assert_eq!(backup.publish(&new, &cluster, &second).await.unwrap(), "");
     assert_eq!(backup.publish(&new, &cluster, &first).await.unwrap_err().code(), "55000");
     for plan in [&first, &second] {
-        new.node.abandon_restore(plan, &nothing).await.unwrap();
+        restore::abandon(&new.node, plan, &nothing).await.unwrap();
     }
     new.advance(std::time::Duration::from_secs(200_000));
     exec::testing::collect_garbage(&new.node).await.unwrap();
@@ -477,7 +478,7 @@ async fn damaged_descriptors_cause_no_panic() {
         source.catalog.put(keys::descriptor_id(&key).unwrap(), descriptor);
         let options =
             if round % 2 == 0 { options(Request::Cluster) } else { tables("customer AS c, orders, visit") };
-        refused += u32::from(new.node.check_restore(&source, &options).await.is_err());
+        refused += u32::from(restore::check(&new.node, &source, &options).await.is_err());
     }
     assert!((10..200).contains(&refused), "{refused}");
 }
@@ -498,6 +499,6 @@ async fn rows_in_shards_are_not_published_in_another_database() {
     client.rows("CREATE DATABASE other").await;
     let error = saved.publish(&world, &into, &plan).await.unwrap_err();
     assert!(error.fields().message.contains("dropped or renamed during the restore"), "{error:?}");
-    world.node.abandon_restore(&plan, &nothing).await.unwrap();
+    restore::abandon(&world.node, &plan, &nothing).await.unwrap();
     assert_eq!(exec::testing::leftovers(&world.node).await.unwrap(), [""; 0]);
 }

@@ -6,7 +6,7 @@ use catalog::names::split_identifiers;
 use catalog::{CatalogView as _, SessionCatalog, system};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::restore::{Options, Request, TableRequest};
+use exec_state::restore_options::{Options, Request, TableRequest};
 use exec_state::state::{ReadsAt, StatementSession, Tx};
 use sql::statement::{TableTarget, Targets};
 

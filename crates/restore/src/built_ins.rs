@@ -6,11 +6,11 @@ use base::version::Version;
 use catalog::Descriptor;
 use catalog::access::Access;
 use datum::Result;
+use exec_state::node::Node;
 
 use super::descriptors::Mapper;
 use super::draft::Draft;
 use super::{Request, Restored};
-use crate::node::Node;
 
 /// RESTORE DATABASE: the privileges that held in all databases of the backup's cluster become those of each restored
 /// database, unless this cluster has them too.

@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use catalog::{Descriptor, DescriptorId, SequenceDescriptor, TableStatistics, encoding, keys};
 use datum::{Error, Result};
+use exec_state::large_object_store::Store;
+use exec_state::node::Node;
+use exec_state::sequence::{self, SequenceState};
+use exec_state::state::Tx;
 use txn::{OwnWrites, Read};
 
 use super::draft::Draft;
 use super::occupied::in_the_way;
 use super::roles::RoleMap;
 use super::{Plan, Restore, describe, warning};
-use crate::large_object_store::Store;
-use crate::node::Node;
-use crate::sequence::{self, SequenceState};
-use crate::state::Tx;
 
 /// Writes a draft, and ends the reservation.
 pub(super) fn write(

@@ -230,7 +230,7 @@ fn new_schema(restore: &Restore<'_>, database: DescriptorId, name: &str) -> Resu
         Error::new(sqlstate::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"))
     })?;
     if schema.temporary.is_some() || (schema.id.0 < FIRST_USER_ID && schema.database.0 == 0) {
-        return Err(crate::error::denied(format!("cannot restore into schema \"{name}\"")));
+        return Err(exec_state::error::denied(format!("cannot restore into schema \"{name}\"")));
     }
     Ok(schema.id)
 }

@@ -219,7 +219,7 @@ fn number(backup: &Snapshot, wanted: &BTreeSet<DescriptorId>, plan: &Plan, ids: 
             continue;
         }
         if !plan.keeps(old) {
-            last = last.checked_add(1).ok_or_else(crate::stored_catalog::no_ids_left)?;
+            last = last.checked_add(1).ok_or_else(exec_state::stored_catalog::no_ids_left)?;
         }
         ids.restored.insert(old, if plan.keeps(old) { old } else { DescriptorId(last) });
     }

@@ -3,23 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::Span;
 use base::version::Version;
-use base::{Span, Timestamp};
 use catalog::{Descriptor, FIRST_USER_ID, ObjectName, Reservation, Snapshot, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::error::from_txn;
+use exec_state::node::Node;
+use exec_state::state::builds::ONLINE_INDEX_IDS;
+use exec_state::state::{ReadsAt, Tx};
+use exec_state::stored_catalog::{self, VERSION_WAIT_MAX, changed_concurrently};
 use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
 use table_locks::{Fence, Mode, SessionLocks, Wait};
-use txn::{RetryPolicy, TxnOptions};
+use txn::RetryPolicy;
 
 use super::draft::Draft;
 use super::selection::Selection;
 use super::{Options, Plan, Request, Restore, Source, Within, contents};
-use crate::error::from_txn;
-use crate::node::Node;
-use crate::state::builds::ONLINE_INDEX_IDS;
-use crate::state::{ReadsAt, Tx, transaction};
-use crate::stored_catalog::{self, VERSION_WAIT_MAX, changed_concurrently};
 
 /// The first ids of a plan and of a draft that are only tried out. No real object has such an id.
 const TRIAL_PLAN: u32 = 0x0e00_0000;
@@ -29,81 +29,57 @@ const TRIES_MAX: u32 = 4;
 /// How long new writers of a referenced table are held up for earlier ones to end. Those that are left are replayed.
 const DRAIN_MAX: Duration = Duration::from_secs(2);
 
-impl Node {
-    /// The catalog at a timestamp.
-    ///
-    /// # Errors
-    /// 72000 if its versions have been removed.
-    pub fn catalog_at(&self, at: Timestamp) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
-        let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
-        Box::pin(async move { Ok(transaction::begin_exactly(&self.catalog, options).await?.1) })
-    }
+/// Finds all errors that the restore would have if it were published now. It changes nothing.
+///
+/// # Errors
+/// If a name is taken or is not in the backup, if the cluster is not empty, and so on.
+pub fn check<'a>(node: &'a Arc<Node>, source: &'a Source, options: &'a Options) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let selection = Selection::new(source, options)?;
+        retried(node, || try_out(node, source, options, &selection)).await.map(drop)
+    })
+}
 
-    /// Finds all errors that the restore would have if it were published now. It changes nothing.
-    ///
-    /// # Errors
-    /// If a name is taken or is not in the backup, if the cluster is not empty, and so on.
-    pub fn check_restore<'a>(
-        self: &'a Arc<Self>,
-        source: &'a Source,
-        options: &'a Options,
-    ) -> BoxFuture<'a, Result<()>> {
-        Box::pin(async move {
-            let selection = Selection::new(source, options)?;
-            retried(self, || try_out(self, source, options, &selection)).await.map(drop)
-        })
-    }
+/// Reserves storage for the rows (V1). `within` must record the plan, which has to be published or abandoned.
+///
+/// # Errors
+/// As [`check`], and those of the transaction.
+pub fn prepare<'a>(
+    node: &'a Arc<Node>,
+    source: &'a Source,
+    options: &'a Options,
+    within: Within<'a, Plan>,
+) -> BoxFuture<'a, Result<Plan>> {
+    Box::pin(async move {
+        let selection = Selection::new(source, options)?;
+        let draft = retried(node, || try_out(node, source, options, &selection)).await?;
+        retried(node, || prepare_once(node, source, options, &selection, &draft, within)).await
+    })
+}
 
-    /// Reserves storage for the rows (V1). `within` must record the plan, which has to be published or abandoned.
-    ///
-    /// # Errors
-    /// As [`Node::check_restore`], and those of the transaction.
-    pub fn prepare_restore<'a>(
-        self: &'a Arc<Self>,
-        source: &'a Source,
-        options: &'a Options,
-        within: Within<'a, Plan>,
-    ) -> BoxFuture<'a, Result<Plan>> {
-        Box::pin(async move {
-            let selection = Selection::new(source, options)?;
-            let draft = retried(self, || try_out(self, source, options, &selection)).await?;
-            retried(self, || prepare(self, source, options, &selection, &draft, within)).await
-        })
-    }
+/// Publishes all objects in one transaction (V2). Returns the warnings, which `within` gets too.
+///
+/// # Errors
+/// As [`check`]; 55000 if the plan is published or abandoned; those of the transaction.
+pub fn publish<'a>(
+    node: &'a Arc<Node>,
+    source: &'a Source,
+    options: &'a Options,
+    plan: &'a Plan,
+    within: Within<'a, Vec<Error>>,
+) -> BoxFuture<'a, Result<Vec<Error>>> {
+    Box::pin(async move {
+        let selection = Selection::new(source, options)?;
+        retried(node, || publish_once(node, source, options, &selection, plan, within)).await
+    })
+}
 
-    /// Publishes all objects in one transaction (V2). Returns the warnings, which `within` gets too.
-    ///
-    /// # Errors
-    /// As [`Node::check_restore`]; 55000 if the plan is published or abandoned; those of the transaction.
-    pub fn publish_restore<'a>(
-        self: &'a Arc<Self>,
-        source: &'a Source,
-        options: &'a Options,
-        plan: &'a Plan,
-        within: Within<'a, Vec<Error>>,
-    ) -> BoxFuture<'a, Result<Vec<Error>>> {
-        Box::pin(async move {
-            let selection = Selection::new(source, options)?;
-            retried(self, || publish(self, source, options, &selection, plan, within)).await
-        })
-    }
-
-    /// Hands the storage of a plan to the collector of dropped rows, unless the plan is published or abandoned.
-    ///
-    /// # Errors
-    /// Those of the transaction.
-    pub fn abandon_restore<'a>(
-        self: &'a Arc<Self>,
-        plan: &'a Plan,
-        within: Within<'a, ()>,
-    ) -> BoxFuture<'a, Result<()>> {
-        Box::pin(retried(self, move || abandon(self, plan, within)))
-    }
-
-    /// A process id for work without a client. Those of clients are not negative.
-    pub fn background_pid(&self) -> i32 {
-        (self.env.rng().next_u64() as i32) | i32::MIN
-    }
+/// Hands the storage of a plan to the collector of dropped rows, unless the plan is published or abandoned.
+///
+/// # Errors
+/// Those of the transaction.
+pub fn abandon<'a>(node: &'a Arc<Node>, plan: &'a Plan, within: Within<'a, ()>) -> BoxFuture<'a, Result<()>> {
+    Box::pin(retried(node, move || abandon_once(node, plan, within)))
 }
 
 /// Runs a step again after a conflict. A wait for other DDL that times out is reported as a conflict at once.
@@ -144,7 +120,7 @@ async fn try_out(
     Ok(draft)
 }
 
-async fn prepare(
+async fn prepare_once(
     node: &Arc<Node>,
     source: &Source,
     options: &Options,
@@ -180,7 +156,7 @@ async fn prepare(
 
 /// It is drafted twice. The first draft tells which locks and how many ids are needed. The second one is made while no
 /// other DDL can commit, so it needs no lookups (C4), and no stream of other DDL can defeat it.
-async fn publish(
+async fn publish_once(
     node: &Arc<Node>,
     source: &Source,
     options: &Options,
@@ -218,7 +194,7 @@ async fn publish(
     Ok(warnings)
 }
 
-async fn abandon(node: &Arc<Node>, plan: &Plan, within: Within<'_, ()>) -> Result<()> {
+async fn abandon_once(node: &Arc<Node>, plan: &Plan, within: Within<'_, ()>) -> Result<()> {
     let mut tx = begin(node).await?;
     tx.lock_catalog(VERSION_WAIT_MAX).await?;
     if require_reservation(&tx.catalog, plan).is_ok() {
@@ -227,7 +203,7 @@ async fn abandon(node: &Arc<Node>, plan: &Plan, within: Within<'_, ()>) -> Resul
             Span::new(keys::storage_span(storages.start).start, keys::storage_span(storages.end).start);
         tx.effects.discarded.extend((!storages.is_empty()).then_some(span));
         tx.effects.discarded.extend(plan.spans_in_shards(|_| true));
-        crate::regions::keep_abandoned_places(&mut tx, plan.reservation(), node).await?;
+        exec_state::regions::keep_abandoned_places(&mut tx, plan.reservation(), node).await?;
         tx.remove(plan.reservation())?;
     }
     commit(node, tx, within, &()).await

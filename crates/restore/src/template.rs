@@ -10,15 +10,15 @@ use catalog::access::Access;
 use catalog::backup::{Scope, snapshot_of};
 use catalog::{DatabaseDescriptor, Descriptor, Snapshot, encoding, keys};
 use datum::{Error, Result};
+use exec_state::node::Node;
+use exec_state::sequence;
+use exec_state::state::Tx;
 use proto::BoxFuture;
 
 use super::draft::{Draft, stored_oids};
 use super::selection::Selection;
 use super::stored_oids::StoredOids;
 use super::{Options, Plan, Request, Restore, Source, contents, idempotency_keys};
-use crate::node::Node;
-use crate::sequence;
-use crate::state::Tx;
 
 /// The copy of a database. Its caller moves the rows between [`DatabaseCopy::begin`] and [`DatabaseCopy::publish`].
 pub struct DatabaseCopy {

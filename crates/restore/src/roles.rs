@@ -9,9 +9,9 @@ use std::sync::Arc;
 use catalog::access::{Acl, AclItem, PUBLIC, Policy};
 use catalog::{Descriptor, DescriptorId, RelationKind, SECURITY_INVOKER};
 use datum::Error;
+use exec_state::large_object_store::Metadata;
 
 use super::{Plan, Restore, Restored, describe, warning};
-use crate::large_object_store::Metadata;
 
 /// The ids that the roles of a backup have in this cluster.
 pub(super) struct RoleMap {

@@ -9,11 +9,11 @@ use base::Span;
 use catalog::{Descriptor, DescriptorId, Locality, RelationKind, ReservedZone, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::node::Node;
 use proto::BoxFuture;
 
 use super::draft::Draft;
 use super::{Plan, Restore, Restored};
-use crate::node::Node;
 
 /// Gives restored tables the regions of the live database that they join. Returns 55000 if it lacks one of theirs.
 pub(super) fn join_databases(restore: &Restore<'_>, restored: &mut Restored) -> Result<()> {
@@ -95,27 +95,25 @@ pub(super) fn reserved_zones(restore: &Restore<'_>, plan: &Plan) -> Vec<Reserved
     zones
 }
 
-impl Node {
-    /// MR2: before a restore writes rows, waits until the places that its plan has reserved are in their regions.
-    ///
-    /// # Errors
-    /// As [`Node::settle_ranges`].
-    pub fn place_restore<'a>(&'a self, plan: &'a Plan) -> BoxFuture<'a, Result<()>> {
-        Box::pin(async move {
-            if !plan.groups().values().any(|(group, _)| group.is_regional()) {
-                return Ok(());
-            }
-            let catalog = self.newest_catalog().await?;
-            let Some(Descriptor::Reservation(reservation)) = catalog.get(plan.reservation()) else {
-                return Ok(());
-            };
-            let spans: Vec<Span> = reservation
-                .zones
-                .iter()
-                .filter_map(ReservedZone::region_place)
-                .map(|(database, place)| place.span(database))
-                .collect();
-            if spans.is_empty() { Ok(()) } else { self.settle_ranges(spans).await }
-        })
-    }
+/// MR2: before a restore writes rows, waits until the places that its plan has reserved are in their regions.
+///
+/// # Errors
+/// As [`Node::settle_ranges`].
+pub fn place<'a>(node: &'a Node, plan: &'a Plan) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        if !plan.groups().values().any(|(group, _)| group.is_regional()) {
+            return Ok(());
+        }
+        let catalog = node.newest_catalog().await?;
+        let Some(Descriptor::Reservation(reservation)) = catalog.get(plan.reservation()) else {
+            return Ok(());
+        };
+        let spans: Vec<Span> = reservation
+            .zones
+            .iter()
+            .filter_map(ReservedZone::region_place)
+            .map(|(database, place)| place.span(database))
+            .collect();
+        if spans.is_empty() { Ok(()) } else { node.settle_ranges(spans).await }
+    })
 }

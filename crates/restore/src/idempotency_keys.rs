@@ -3,13 +3,13 @@
 use catalog::idempotency::Scopes;
 use catalog::keys;
 use datum::Result;
+use exec_state::error::from_txn;
+use exec_state::node::Node;
+use exec_state::state::Tx;
 use txn::Read;
 
 use super::Plan;
 use super::draft::Draft;
-use crate::error::from_txn;
-use crate::node::Node;
-use crate::state::Tx;
 
 /// Gives the restored keys to the roles of this cluster, and has them expire. Drops the keys of a replaced database.
 pub(super) async fn settle(node: &Node, tx: &mut Tx, plan: &Plan, draft: &Draft) -> Result<()> {
@@ -29,7 +29,7 @@ pub(super) async fn settle(node: &Node, tx: &mut Tx, plan: &Plan, draft: &Draft)
         let stored = tx.get(&[Scopes::key(storage)], Read::ConstraintCheck).await?.pop().flatten();
         let scopes = Scopes::decode(stored.as_deref())?.after_restore(&draft.roles.known);
         tx.put(Scopes::key(storage), scopes.encode())?;
-        let schedule = crate::idempotency::schedule(&draft.catalog, database)?;
+        let schedule = exec_state::idempotency::schedule(&draft.catalog, database)?;
         let written = node.durable_jobs.set_owned_schedule(&mut tx.txn, database.0, schedule).await;
         tx.effects.wakes_jobs |= written.map_err(|error| from_txn(&error))?;
     }

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use catalog::backup::TableName;
 use catalog::*;
 use datum::Error;
+use exec_state::table_key::can_be_referenced;
 use sql_eval::deparse::quote_name;
 
 use super::id_map::IdMap;
 use super::{Restore, Restored, describe, warning};
-use crate::table_key::can_be_referenced;
 
 /// Links the restored tables to the tables of the cluster that they reference, and returns the new form of those.
 /// `copies` are left without such keys: they would hold up deletions there, or be changed by them.

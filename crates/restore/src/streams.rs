@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 
 use catalog::{ChangeOrder, DescriptorId, Snapshot, TableDescriptor};
 use datum::{Error, Result};
+use exec_state::node::Node;
+use exec_state::state::Tx;
 
 use super::id_map::IdMap;
 use super::{Request, Restore, describe, warning};
-use crate::node::Node;
-use crate::state::Tx;
 
 /// The most tables that a warning lists.
 const LISTED_MAX: usize = 20;

@@ -102,7 +102,7 @@ pub(super) mod first_shard_only {
     use catalog::{KeyOwner, Place};
     use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
 
-    use crate::restore::plan::Move;
+    use crate::plan::Move;
 
     pub fn serialize<S: Serializer>(moves: &[Move], serializer: S) -> Result<S::Ok, S::Error> {
         let is_stored = |moved: &&Move| {

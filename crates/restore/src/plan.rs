@@ -7,12 +7,12 @@ use bytes::Bytes;
 use catalog::backup::PartKind;
 use catalog::{DescriptorId, FIRST_USER_ID, KeyOwner, Place, ShardGroup, keys};
 use datum::Result;
+use exec_state::error::corrupt;
+use exec_state::large_object_store::{self, Metadata};
 use serde::{Deserialize, Serialize};
 
 use super::roles::RoleMap;
 use super::{Restore, Source, shards};
-use crate::error::corrupt;
-use crate::large_object_store::{self, Metadata};
 
 /// OIDs from here on have bits that mean something else.
 const ID_END: u32 = 0x1000_0000;
