@@ -30,6 +30,7 @@ pub(crate) struct Databases {
 }
 
 struct PreparedDatabase {
+    database: DescriptorId,
     /// They never change.
     scopes: Arc<Scopes>,
     schedule: Option<OwnedSchedule>,
@@ -72,7 +73,8 @@ async fn prepare(node: &Node, database: DescriptorId, storage: u32) -> Result<Ar
     });
     let (scopes, has_written) = storing.await.map_err(|error| from_repeatable(&error))?;
     let scopes = Arc::new(scopes);
-    let prepared = PreparedDatabase { scopes: scopes.clone(), schedule, version: catalog.version };
+    let prepared = PreparedDatabase { database, scopes: scopes.clone(), schedule, version: catalog.version };
+    node.idempotency.prepared.lock().retain(|_, other| catalog.database_by_id(other.database).is_some());
     node.idempotency.prepared.lock().insert(storage, prepared);
     // A write whose outcome was unknown has not been announced.
     node.durable_jobs.wake();
