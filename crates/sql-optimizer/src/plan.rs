@@ -582,6 +582,8 @@ pub enum RowStep {
     UpdatePolicy,
     /// Fails if policies refuse to update the row that ON CONFLICT has found.
     ConflictPolicy,
+    /// Fails if a view hides that row. Each view has its own plan.
+    ConflictView,
     /// Returns the WHERE of ON CONFLICT DO UPDATE.
     ConflictFilter,
     /// Returns the values of its SET.

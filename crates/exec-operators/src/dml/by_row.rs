@@ -281,6 +281,7 @@ impl<'p> Running<'p> {
             return if target.action_reads_with() { Ok(None) } else { Err(updated_twice()) };
         }
         target.run(RowStep::ConflictPolicy, (&row, &old), cx).await?;
+        target.run(RowStep::ConflictView, (&row, &old), cx).await?;
         let both = [&old[..], &row[..]].concat();
         let applies = match (target.run(RowStep::ConflictFilter, (&row, &old), cx).await?, filter) {
             (Some(values), _) => values.first().and_then(Datum::as_bool) == Some(true),

@@ -184,25 +184,31 @@ impl<'p> Target<'p> {
         action.flat_map(|plan| plan.plan.subtree()).any(|plan| matches!(plan.kind, PlanKind::CteScan(_)))
     }
 
-    /// Runs the plan for a step, if the statement has one. `found` is the row that ON CONFLICT has found.
+    /// Runs the plans for a step, and returns the row of the last one. `found` is the row that ON CONFLICT has found.
     pub async fn run(
         &self,
         step: RowStep,
         (new, found): (&[Datum], &[Datum]),
         cx: &mut Cx<'_>,
     ) -> Result<Option<Vec<Datum>>> {
-        let Some(plan) = self.plans.iter().find(|plan| plan.step == step) else { return Ok(None) };
-        for (at, register) in &plan.bind {
-            let value = new.get(*at).or_else(|| found.get(*at - new.len()));
-            cx.state.registers[*register as usize] = value.cloned().unwrap_or_default();
+        let mut last = None;
+        for plan in self.plans {
+            if plan.step != step {
+                continue;
+            }
+            for (at, register) in &plan.bind {
+                let value = new.get(*at).or_else(|| found.get(*at - new.len()));
+                cx.state.registers[*register as usize] = value.cloned().unwrap_or_default();
+            }
+            let mut operator = build(&plan.plan);
+            let mut row = None;
+            // A scalar subquery with a second row fails only when that row is read.
+            while let Some(batch) = operator.next(cx).await? {
+                row = batch.into_rows().next();
+            }
+            last = Some(row.ok_or_else(|| Error::internal("the plan for a written row returned no row"))?);
         }
-        let mut operator = build(&plan.plan);
-        let mut row = None;
-        // A scalar subquery with a second row fails only when that row is read.
-        while let Some(batch) = operator.next(cx).await? {
-            row = batch.into_rows().next();
-        }
-        row.map(Some).ok_or_else(|| Error::internal("the plan for a written row returned no row"))
+        Ok(last)
     }
 
     async fn before(

@@ -40,23 +40,10 @@ impl Binder<'_> {
         Rel::Project { input: Box::new(attach_all(Rel::unit(), subqueries)), exprs }
     }
 
-    /// A plan that fails if a row does not pass these tests. With `only_if`, other rows pass.
-    pub(super) fn policy_plan(
-        &mut self,
-        policies: &Policies,
-        tests: &[Test],
-        row: &[ColId],
-        only_if: Option<&Expr>,
-    ) -> Result<Rel> {
+    /// A plan that fails if a row does not pass these tests.
+    pub(super) fn policy_plan(&mut self, policies: &Policies, tests: &[Test], row: &[ColId]) -> Result<Rel> {
         let mut subqueries = Vec::new();
-        let mut violation = self.violation(policies, tests, &self.columns(row), &mut subqueries)?;
-        if let Some(condition) = only_if {
-            violation = Expr::Case {
-                ty: violation.ty(),
-                whens: vec![(condition.clone(), violation)],
-                otherwise: None,
-            };
-        }
+        let violation = self.violation(policies, tests, &self.columns(row), &mut subqueries)?;
         Ok(self.row_plan(vec![refusal(violation)], subqueries))
     }
 }

@@ -106,7 +106,7 @@ impl Binder<'_> {
                 }
                 _ => continue,
             };
-            plans.push((step, self.policy_plan(policies, tests, &cols, None)?));
+            plans.push((step, self.policy_plan(policies, tests, &cols)?));
         }
         Ok(finish_returning(self.by_row(rel, &target, (&cols, &[]), plans)?, wrap))
     }

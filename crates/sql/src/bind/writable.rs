@@ -18,7 +18,7 @@ use sql_eval::Expr;
 
 use super::definition::Definition;
 use super::errors::system_catalog;
-use super::row_security::Policies;
+use super::row_security::{Policies, refusal};
 use super::scope::{Clause, Level, PendingSubquery, ScopeCol, ScopeItem};
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel};
@@ -426,10 +426,23 @@ impl Binder<'_> {
         for ViewCond { condition, .. } in target.conds.iter().filter(|cond| cond.is_checked) {
             let (bound, own) = self.view_condition(target, condition, ids)?;
             subqueries.extend(own);
-            let fails = Expr::Not(Box::new(Expr::Coalesce(vec![bound, Expr::bool(false)], Type::Bool)));
-            whens.push((fails, Expr::Const(Datum::text(&condition.view.name), Type::Text)));
+            whens.push((is_not_true(bound), Expr::Const(Datum::text(&condition.view.name), Type::Text)));
         }
         Ok((!whens.is_empty()).then_some((Expr::Case { whens, otherwise: None, ty: Type::Text }, subqueries)))
+    }
+
+    /// For each view with a WHERE, from the inside out, a plan that fails if it hides the row that ON CONFLICT has found.
+    /// The plans are separate, so that no subquery of a view runs on a row that an inner view hides.
+    pub(super) fn visibility_plans(&mut self, target: &WriteTarget, found: &[ColId]) -> Result<Vec<Rel>> {
+        let mut plans = Vec::with_capacity(target.conds.len());
+        for ViewCond { condition, .. } in &target.conds {
+            let (bound, subqueries) = self.view_condition(target, condition, found)?;
+            let message = format!("conflicting row is not visible through view \"{}\"", condition.view.name);
+            let whens = vec![(is_not_true(bound), Expr::Const(Datum::text(message), Type::Text))];
+            let violation = Expr::Case { whens, otherwise: None, ty: Type::Text };
+            plans.push(self.row_plan(vec![refusal(violation)], subqueries));
+        }
+        Ok(plans)
     }
 
     fn view_condition(
@@ -474,6 +487,10 @@ impl Binder<'_> {
         self.path = before_path;
         Ok((bound.map_err(super::from::without_position)?, level))
     }
+}
+
+fn is_not_true(condition: Expr) -> Expr {
+    Expr::Not(Box::new(Expr::Coalesce(vec![condition, Expr::bool(false)], Type::Bool)))
 }
 
 /// The error 55000 for a view that cannot be written.

@@ -10,11 +10,11 @@ use sql_eval::Expr;
 
 use super::{ReturnedRow, finish_returning};
 use crate::bind::errors::duplicate_column;
-use crate::bind::row_security::Test;
+use crate::bind::row_security::{Test, refusal};
 use crate::bind::scope::{Clause, PendingSubquery};
 use crate::bind::writable::WriteTarget;
 use crate::bind::{Binder, attach_all};
-use crate::logical::{ColId, Rel, expr_cols, is_leakproof};
+use crate::logical::{ColId, Rel, expr_cols};
 use crate::parse::ast::{self, ExprKind, NO_POS, Pos, SetExpr, Target};
 use crate::plan::{OnConflict, RowStep};
 
@@ -172,14 +172,13 @@ impl Binder<'_> {
         let reads = target.policies.is_some() && (self.reads_any(&cols) || self.reads_any(&existing));
         let tests = &[Test::New(Privileges::INSERT), Test::NewVisible][..1 + usize::from(reads)];
         if let Some(policies) = target.policies.as_ref().filter(|_| is_by_row) {
-            plans.push((RowStep::InsertPolicy, self.policy_plan(policies, tests, &cols, None)?));
+            plans.push((RowStep::InsertPolicy, self.policy_plan(policies, tests, &cols)?));
             if let Some(OnConflict::Update { filter, .. }) = &on_conflict {
-                // A row that WHERE excludes is not updated. But a WHERE that can fail must not run on a hidden row.
-                let filter = filter.as_ref().filter(|filter| is_leakproof(filter));
-                let tests = [Test::Conflicting(Privileges::UPDATE), Test::Conflicting(Privileges::SELECT)];
-                plans.push((RowStep::ConflictPolicy, self.policy_plan(policies, &tests, &existing, filter)?));
+                let (found, mut subqueries) = (self.columns(&existing), Vec::new());
+                let violation = self.conflict_violation(policies, &found, filter.clone(), &mut subqueries)?;
+                plans.push((RowStep::ConflictPolicy, self.row_plan(vec![refusal(violation)], subqueries)));
                 let tests = [Test::New(Privileges::UPDATE), Test::NewVisible];
-                plans.push((RowStep::UpdatePolicy, self.policy_plan(policies, &tests, &cols, None)?));
+                plans.push((RowStep::UpdatePolicy, self.policy_plan(policies, &tests, &cols)?));
             }
         } else if let Some(policies) = &target.policies {
             input = self.check_new_rows(input, &mut row, policies, tests)?;

@@ -12,7 +12,7 @@ use sql_eval::{EvalContext, Expr};
 use crate::bind::by_row::RowPlans;
 use crate::bind::call::null_of;
 use crate::bind::row_security::{Policies, Test, refusal};
-use crate::bind::scope::Clause;
+use crate::bind::scope::{Clause, PendingSubquery};
 use crate::bind::writable::WriteTarget;
 use crate::bind::{Binder, attach_all};
 use crate::logical::{ApplyUse, ColId, Rel, is_leakproof, plain, same_expr, split_and};
@@ -53,6 +53,8 @@ impl Binder<'_> {
         let Some(index) = index else {
             return Err(Error::internal("ON CONFLICT DO UPDATE without an index"));
         };
+        let views = self.visibility_plans(target, existing)?;
+        plans.extend(views.into_iter().map(|plan| (RowStep::ConflictView, plan)));
         let own = self.target_item(target, insert.alias.as_ref(), existing);
         let mut excluded = self.target_item(target, None, proposed);
         excluded.name = Some("excluded".into());
@@ -121,20 +123,38 @@ impl Binder<'_> {
             let predicate = self.stored(predicate, table)?;
             conds.extend([over(&predicate, &found), over(&predicate, row)]);
         }
-        // A row that WHERE excludes is not updated. But a WHERE that can fail must not run on a hidden row.
         let value =
             |ids: &[ColId], row: &[Expr], id| Some(row[ids.iter().position(|own| *own == id)?].clone());
         let both = |id| value(existing, &found, id).or_else(|| value(proposed, row, id));
-        conds
-            .extend(filter.filter(|filter| is_leakproof(filter)).map(|filter| filter.replace_columns(&both)));
+        let filter = filter.map(|filter| filter.replace_columns(&both));
         let mut subqueries = Vec::new();
-        let tests = [Test::Conflicting(Privileges::UPDATE), Test::Conflicting(Privileges::SELECT)];
-        let violation = self.violation(policies, &tests, &found, &mut subqueries)?;
+        let violation = self.conflict_violation(policies, &found, filter, &mut subqueries)?;
         let conflicting = attach_all(Rel::Filter { input: Box::new(scan), conds }, subqueries);
         let (inside, message) = (self.column_for("", &violation), self.column_for("", &violation));
         let inner = Box::new(Rel::Project { input: Box::new(conflicting), exprs: vec![(inside, violation)] });
         let input = Box::new(Rel::Apply { input: Box::new(input), inner, kind: ApplyUse::Scalar(message) });
         Ok(Rel::Filter { input, conds: vec![refusal(self.column(message))] })
+    }
+
+    /// The message if policies refuse to update the row that ON CONFLICT has `found`, or NULL.
+    ///
+    /// A row that `filter` excludes is not updated, so it passes. But a row that the role cannot read fails in any case:
+    /// otherwise `WHERE salary > 1000` would tell about it. A filter that can fail does not run before this test.
+    pub(super) fn conflict_violation(
+        &mut self,
+        policies: &Policies,
+        found: &[Expr],
+        filter: Option<Expr>,
+        subqueries: &mut Vec<PendingSubquery>,
+    ) -> Result<Expr> {
+        let read = Test::Conflicting(Privileges::SELECT);
+        let violation =
+            self.violation(policies, &[Test::Conflicting(Privileges::UPDATE), read], found, subqueries)?;
+        let Some(filter) = filter.filter(is_leakproof) else { return Ok(violation) };
+        let unreadable = self.violation(policies, &[read], found, subqueries)?;
+        let is_hidden = Expr::Not(Box::new(Expr::is_null_value(unreadable)));
+        let whens = vec![(Expr::Or(vec![is_hidden, filter]), violation)];
+        Ok(Expr::Case { whens, otherwise: None, ty: Type::Text })
     }
 
     /// Fails for a row that DO UPDATE has written and policies refuse. `written` returns the old and the new row.
