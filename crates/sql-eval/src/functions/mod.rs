@@ -34,7 +34,7 @@ pub(crate) mod misc;
 pub(crate) mod pattern;
 pub mod populate;
 pub mod postgres18;
-pub(crate) mod record_image;
+pub mod record_image;
 pub(crate) mod regexp;
 pub mod registry;
 pub mod series;

@@ -5,14 +5,16 @@
 use std::cmp::Ordering;
 
 use datum::error::{Error, Result, sqlstate};
-use datum::volatility::Volatility::Immutable;
+use datum::volatility::Volatility::{Immutable, Stable};
 use datum::{Datum, Type, binary};
 
 use super::declare::{BOOL, behind, f};
 use super::registry::o;
 use super::scalars;
+use crate::Expr;
 use crate::builtin::Part;
 use crate::function::ArgType::{self, Exact};
+use crate::function::Function;
 
 const ROWS: &[ArgType] = &[Exact(Type::Record), Exact(Type::Record)];
 
@@ -37,13 +39,38 @@ pub(crate) static PART: Part = Part {
     aggregates: &[],
 };
 
+/// It is not declared immutable, because leaseholders cannot look it up.
+static KEY: Function = f("record_image_key", 0, &[Exact(Type::Record)], Exact(Type::Bytea), Stable, key);
+
+/// What `ORDER BY row USING *<` sorts by.
+pub fn sort_key(row: Expr) -> Expr {
+    Expr::Call { function: &KEY, args: vec![row], ty: Type::Bytea }
+}
+
 scalars! {
+    key(row: any) => image_key(row);
     eq(a: any, b: any) => compare(a, b).map(Ordering::is_eq);
     ne(a: any, b: any) => compare(a, b).map(Ordering::is_ne);
     lt(a: any, b: any) => compare(a, b).map(Ordering::is_lt);
     gt(a: any, b: any) => compare(a, b).map(Ordering::is_gt);
     le(a: any, b: any) => compare(a, b).map(Ordering::is_le);
     ge(a: any, b: any) => compare(a, b).map(Ordering::is_ge);
+}
+
+/// Bytes that sort as the binary formats of the fields do. NULL comes last.
+fn image_key(row: &Datum) -> Result<Datum> {
+    const END: u8 = 0;
+    const BYTE: u8 = 1;
+    const NULL: u8 = 2;
+    let Datum::Record(row) = row else { return Err(Error::internal("the image of a value that is no row")) };
+    let mut bytes = Vec::new();
+    for (value, ty) in row.fields.iter().zip(&row.types) {
+        let mut image = Vec::new();
+        binary::to_binary(value, *ty, &mut image)?;
+        bytes.extend(image.into_iter().flat_map(|byte| [BYTE, byte]));
+        bytes.push(if value.is_null() { NULL } else { END });
+    }
+    Ok(Datum::bytea(bytes))
 }
 
 /// The first fields that differ decide, by the length and the bytes of their binary format. NULL comes last.

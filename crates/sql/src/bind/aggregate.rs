@@ -149,6 +149,9 @@ impl Binder<'_> {
             }
             let bound = self.resolve_unknown(bound)?;
             self.check_ordering_operator(&bound, item)?;
+            if ordered_set || call.distinct {
+                self.refuse_order_by_image(item, if ordered_set { "WITHIN GROUP" } else { "DISTINCT" })?;
+            }
             // There the keys are also the arguments.
             let bound = if ordered_set || call.distinct { bound } else { self.sorted_value(bound, item) };
             order_by.push((bound, item.desc, item.nulls_first.unwrap_or(item.desc)));

@@ -8,6 +8,7 @@ use super::Binder;
 use super::call::{full_name, signature};
 use super::coerce::result_type;
 use super::errors::no_function;
+use super::row_images::ordered_image;
 use crate::parse::ast::{FunctionCall, Pos};
 
 impl Binder<'_> {
@@ -42,7 +43,7 @@ impl Binder<'_> {
         let (mut args, mut order_by) = (Vec::new(), Vec::new());
         for ((value, key), (arg, item)) in values.into_iter().zip(keys).zip(call.args.iter().zip(items)) {
             let ty = self.common_type(&[(&key, item.expr.pos), (&value, arg.value.pos)], "WITHIN GROUP")?;
-            args.push(self.coerce(value, arg.value.pos, ty)?);
+            args.push(ordered_image(self.coerce(value, arg.value.pos, ty)?, item));
             let key = self.coerce(key, item.expr.pos, ty)?;
             let key = self.sort_key(key, item)?;
             order_by.push((key.expr, key.desc, key.nulls_first));

@@ -71,6 +71,6 @@ impl Binder<'_> {
     }
 }
 
-fn is_row(value: &Expr) -> bool {
+pub(super) fn is_row(value: &Expr) -> bool {
     value.ty() == datum::Type::Record || value.ty().composite().is_some()
 }

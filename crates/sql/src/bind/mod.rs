@@ -61,6 +61,7 @@ mod result_types;
 pub(crate) mod routine_body;
 pub(crate) mod routine_call;
 mod routine_overloads;
+mod row_images;
 mod row_security;
 mod sample;
 pub(crate) mod scope;

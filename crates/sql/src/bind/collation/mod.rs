@@ -225,7 +225,7 @@ impl Binder<'_> {
             Some(bytes) if is_bytewise && value.ty().is_collatable() && self.uses_collations() => {
                 calls::collated(value, bytes, false)
             }
-            _ => value,
+            _ => super::row_images::ordered_image(value, item),
         }
     }
 

@@ -305,6 +305,9 @@ impl Binder<'_> {
         let mut keys = Vec::new();
         for (index, item) in order {
             keys.push(self.sort_key(self.column(ids[*index]), item)?);
+            if !matches!(distinct, Distinct::No) {
+                self.refuse_order_by_image(item, "DISTINCT")?;
+            }
         }
         match distinct {
             Distinct::No => {
