@@ -15,3 +15,12 @@ import pytest
 def test_an_order_by_bytes_that_would_also_group_rows(database, query):
     with psycopg.connect(database) as c, pytest.raises(psycopg.errors.FeatureNotSupported, match="USING"):
         c.execute(query)
+
+
+def test_a_variance_whose_rounding_depends_on_lost_digits(database):
+    query = "SELECT trim_scale(var_pop(x) * 1e1000) FROM unnest(ARRAY[0, 0, {0}, -({0})]) x"
+    with psycopg.connect(database) as c:
+        assert c.execute(query.format("2e-500 - 1e-16383")).fetchone() == (2,)
+        # The exact result is just below 4.5.
+        with pytest.raises(psycopg.errors.FeatureNotSupported, match="variance"):
+            c.execute(query.format("3e-500 - 1e-16383"))

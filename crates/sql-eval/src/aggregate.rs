@@ -15,7 +15,7 @@ use datum::datetime::Interval;
 use datum::error::{Error, Result, invalid, out_of_range, sqlstate};
 use datum::get;
 use datum::json::Jsonb;
-use datum::numeric::{Decimal, Numeric, Sum};
+use datum::numeric::{Decimal, Numeric, SCALE_MAX, Sum};
 use datum::types::Type;
 use datum::value::Datum;
 use datum::value_limit::{too_large, value_bytes_max};
@@ -964,6 +964,13 @@ fn numeric_spread(spread: Spread, n: i64, sum: &Numeric, squares: &Numeric) -> R
     }
     let below = if sample { count.mul(&Numeric::from_i64(n - 1))? } else { count.mul(&count)? };
     let variance = above.div(&below)?;
+    if u32::from(squares.scale()) == SCALE_MAX {
+        // Each square is rounded, so `above` is off by at most n² units of its last place.
+        let error = Numeric::from_i128_scaled(i128::from(n) * i128::from(n), squares.scale());
+        if above.sub(&error)?.div(&below)? != above.add(&error)?.div(&below)? {
+            return Err(Error::unsupported(format!("a variance that needs over {SCALE_MAX} decimal places")));
+        }
+    }
     Ok(Datum::Numeric(match spread {
         Spread::VarPop | Spread::VarSamp => variance,
         // The root has the quotient's scale.

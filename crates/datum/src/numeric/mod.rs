@@ -34,7 +34,7 @@ use num_traits::{Signed, ToPrimitive, Zero};
 use crate::error::{Error, Result, sqlstate};
 
 /// Most digits after the point.
-pub(crate) const SCALE_MAX: u32 = 16383;
+pub const SCALE_MAX: u32 = 16383;
 /// Most digits before the point.
 pub(crate) const INTEGER_DIGITS_MAX: i64 = 131_072;
 /// Most digits a modifier may ask for; also the highest scale a division or root chooses by itself.
