@@ -24,3 +24,9 @@ def test_a_variance_whose_rounding_depends_on_lost_digits(database):
         # The exact result is just below 4.5.
         with pytest.raises(psycopg.errors.FeatureNotSupported, match="variance"):
             c.execute(query.format("3e-500 - 1e-16383"))
+
+
+@pytest.mark.parametrize("test", ["@? '$.a ? (@ == $wanted)'", "@@ '$.a == $wanted'"])
+def test_a_variable_in_the_path_of_an_operator(database, test):
+    with psycopg.connect(database) as c, pytest.raises(psycopg.errors.UndefinedObject, match="wanted"):
+        c.execute(f"""SELECT jsonb '{{"a": null}}' {test}""")

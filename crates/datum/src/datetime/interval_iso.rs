@@ -4,6 +4,7 @@
 use super::interval::Interval;
 use super::interval_text::{Parsed, Sum, Unit, decimal};
 use super::parse::ParseError;
+use crate::semantics::is_legacy;
 
 /// How the part before or after the `T` is written.
 struct Part {
@@ -85,11 +86,13 @@ fn number(text: &mut &str) -> Parsed<(i64, f64)> {
     if !mantissa.contains(|c: char| c.is_ascii_digit()) {
         return Err(ParseError::Format);
     }
-    let Some(exponent) = rest.strip_prefix(['e', 'E']) else {
+    let exponent = rest.strip_prefix(['e', 'E']).map_or(0, |exponent| 1 + length(exponent));
+    if exponent == 0 && is_legacy() {
         *text = rest;
         return decimal(mantissa.trim_start_matches(['+', '-']), mantissa.starts_with('-'));
-    };
-    let (whole, rest) = text.split_at(mantissa.len() + 1 + length(exponent));
+    }
+    // PostgreSQL reads a float here. Its fraction is inexact, so `P2.3M` has 8 days and 24 hours.
+    let (whole, rest) = text.split_at(mantissa.len() + exponent);
     *text = rest;
     match whole.parse::<f64>().map_err(|_| ParseError::Format)? {
         value if value.abs() <= 1e15 => Ok((value.trunc() as i64, value.fract())),

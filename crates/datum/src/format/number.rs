@@ -325,6 +325,10 @@ fn digits_to_char(value: f64, significant: usize, format: &str) -> Result<String
         } else {
             "-Infinity"
         };
+        if !crate::semantics::is_legacy() {
+            // The letters count as digits before the point.
+            shape.post = shape.post.min(significant.saturating_sub(text.trim_start_matches('-').len()));
+        }
         return write(&nodes, shape, text);
     }
     let whole = format!("{:.0}", value.abs()).len();

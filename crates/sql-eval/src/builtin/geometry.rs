@@ -94,6 +94,8 @@ fn contains(outer: &Shape, inner: &Shape) -> bool {
     match outer {
         Shape::Circle(center, radius) => center.distance(p) <= radius - inner.radius() + slack,
         Shape::Box(high, low) => within(*low, inner.low()) && within(inner.high(), *high),
+        // As in PostgreSQL, where such a point crosses each edge.
+        _ if p.y.is_nan() && !datum::semantics::is_legacy() => true,
         _ => {
             // The winding number: edges that cross the ray from the point to the right, with their direction.
             let mut winding = 0i64;

@@ -68,10 +68,8 @@ static CORRECTIONS: &[Correction] = &[
     Correction {
         names: &[
             "jsonb_path_exists",
-            "jsonb_path_exists_opr",
             "jsonb_path_exists_tz",
             "jsonb_path_match",
-            "jsonb_path_match_opr",
             "jsonb_path_match_tz",
             "jsonb_path_query",
             "jsonb_path_query_array",
@@ -80,11 +78,14 @@ static CORRECTIONS: &[Correction] = &[
             "jsonb_path_query_first_tz",
             "jsonb_path_query_tz",
         ],
-        may_differ: |_, args| match constant(args, 1) {
-            Some(Datum::Packed(_, path)) => String::from_utf8_lossy(path.as_slice()).contains("like_regex"),
-            _ => true,
-        },
+        may_differ: |_, args| path_may_contain(args, "like_regex"),
     },
+    Correction {
+        names: &["jsonb_path_exists_opr", "jsonb_path_match_opr"],
+        // A path shows each variable in quotes.
+        may_differ: |_, args| path_may_contain(args, "like_regex") || path_may_contain(args, "$\""),
+    },
+    Correction { names: &["poly_contain_pt", "pt_contained_poly"], may_differ: |_, _| true },
     Correction { names: &["format"], may_differ: |_, args| text(args, 0).is_none_or(has_format_options) },
     Correction {
         names: &["round", "trunc"],
@@ -92,7 +93,10 @@ static CORRECTIONS: &[Correction] = &[
             params.len() == 2 && !matches!(constant(args, 1), Some(Datum::Int4(-1000..=1000)))
         },
     },
-    Correction { names: &["to_char"], may_differ: |params, _| params[0] == ArgType::Exact(Type::Float4) },
+    Correction {
+        names: &["to_char"],
+        may_differ: |params, _| matches!(params[0], ArgType::Exact(Type::Float4 | Type::Float8)),
+    },
     Correction { names: &["to_date", "to_timestamp"], may_differ: |params, _| params.len() == 2 },
     Correction { names: &["timezone"], may_differ: |params, args| names_odd_zone(params, args, 0) },
     Correction { names: &["date_trunc"], may_differ: |params, args| names_odd_zone(params, args, 2) },
@@ -100,7 +104,7 @@ static CORRECTIONS: &[Correction] = &[
 ];
 
 /// The types whose input from text is corrected.
-const INPUTS: &[Type] = &[Type::Char, Type::TimestampTz, Type::TimeTz];
+const INPUTS: &[Type] = &[Type::Char, Type::Interval, Type::TimestampTz, Type::TimeTz];
 
 /// Whether a function of this name is corrected.
 pub fn is_corrected(name: &str) -> bool {
@@ -127,6 +131,14 @@ fn constant(args: &[Expr], at: usize) -> Option<&Datum> {
 
 fn text(args: &[Expr], at: usize) -> Option<&str> {
     constant(args, at)?.as_str()
+}
+
+/// Whether the jsonpath of a call has this text, or is unknown.
+fn path_may_contain(args: &[Expr], part: &str) -> bool {
+    match constant(args, 1) {
+        Some(Datum::Packed(_, path)) => String::from_utf8_lossy(path.as_slice()).contains(part),
+        _ => true,
+    }
 }
 
 fn takes_text(params: &[ArgType], at: usize) -> bool {

@@ -116,7 +116,7 @@ fn run<T>(
     let path = parsed(get::packed(path)?)?;
     let evaluation = Evaluation {
         root: get::jsonb(document)?,
-        variables: (!matches!(mode, Mode::Operator)).then_some(variables),
+        variables: (!(matches!(mode, Mode::Operator) && datum::semantics::is_legacy())).then_some(variables),
         moments: &[],
         lax: !path.strict,
         zone: if let Mode::WithZone(ctx) = mode { Some(ctx.settings()) } else { None },
