@@ -4,8 +4,8 @@ use base::NodeId;
 use base::version::Version;
 use proto::{RangeMode, RangeStatus};
 use rpc::{Condition, Versions};
-use server::cluster::join_service::NodeStatus;
-use server::cluster::upgrade::VersionReport;
+use server::membership::join_service::NodeStatus;
+use server::membership::upgrade::VersionReport;
 use server::placement::overview::{NodeSummary, Summary};
 use server::repair::{RangeReport, TableReport, Verdict};
 

@@ -14,7 +14,7 @@ mod questions;
 mod routes;
 mod service;
 
-use server::cluster::admin::AdminError;
+use server::membership::admin::AdminError;
 
 pub use self::client::Client;
 pub use self::routes::serve;

@@ -9,9 +9,9 @@ use base::env::Env;
 use base::{Key, NodeId};
 use futures::stream::{self, BoxStream, TryStreamExt as _};
 use proto::BoxFuture;
-use server::cluster::admin;
-use server::cluster::admin_calls::AdminCalls;
-use server::cluster::join_service::{Answer, Question};
+use server::membership::admin;
+use server::membership::admin_calls::AdminCalls;
+use server::membership::join_service::{Answer, Question};
 use server::repair::{RepairAnswer, RepairQuestion};
 use server::telemetry::LogChange;
 

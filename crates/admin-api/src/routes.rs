@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use proto::BoxFuture;
 use rpc::{GrpcRequest, GrpcResponse};
-use server::cluster::admin_calls::AdminCalls;
+use server::membership::admin_calls::AdminCalls;
 use tonic::server::NamedService;
 use tonic_health::pb::health_server::HealthServer;
 use tower_service::Service;

@@ -2,7 +2,7 @@
 
 use base::NodeId;
 use futures::stream::{self, BoxStream, TryStreamExt as _};
-use server::cluster::admin_calls::AdminCalls;
+use server::membership::admin_calls::AdminCalls;
 use server::placement::departures::DepartureError;
 use server::telemetry::LogChange;
 use tonic::{Request, Response, Status};

@@ -1,7 +1,7 @@
 //! What `holdfast node status` says about the cluster version.
 
 use base::version::Version;
-use server::cluster::upgrade::VersionReport;
+use server::membership::upgrade::VersionReport;
 
 /// The cluster version, and the nodes for which a newer one waits.
 pub fn describe(report: &VersionReport) -> Vec<String> {

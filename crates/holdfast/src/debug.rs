@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use clap::Subcommand;
-use server::cluster::join_service::{Answer, Question};
+use server::membership::join_service::{Answer, Question};
 use server::repair::{RepairAnswer, RepairQuestion};
 
 pub use self::bundle::process_facts;

@@ -18,8 +18,8 @@ use base::env::{Env, Net, Stream};
 use futures::future::join_all;
 use security::Security;
 use security::net::Mutual;
-use server::cluster::admin::{self, AdminError};
-use server::cluster::join_service::Question;
+use server::membership::admin::{self, AdminError};
+use server::membership::join_service::Question;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];

@@ -9,8 +9,8 @@ use anyhow::{Result, anyhow};
 use base::env::Env;
 use base::version::Version;
 use security::net::Mutual;
-use server::cluster::admin::{self, AdminError};
-use server::cluster::join_service::{Answer, Question};
+use server::membership::admin::{self, AdminError};
+use server::membership::join_service::{Answer, Question};
 
 use crate::cluster_version;
 use crate::diagnosis::{Flag, diagnose};

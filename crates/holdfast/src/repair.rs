@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Error, Result, anyhow};
 use base::env::Env;
 use server::Node;
-use server::cluster::old_copy;
+use server::membership::old_copy;
 use server::repair::{damage, lost_quorum};
 use storage::Engine as _;
 use storage_rocks::{OpenError, Options, RocksEngines, replacement};
@@ -158,7 +158,7 @@ pub async fn carry_out_recovery(env: &Env, dir: &mut DataDir, rocks: &RocksEngin
         .await
         .map_err(|error| anyhow!("cannot recover ranges: {error}"))?;
     let server::Identity { cluster, node, .. } =
-        server::cluster::identity::load(&rocks.log)?.context("the node has no identity")?;
+        server::membership::identity::load(&rocks.log)?.context("the node has no identity")?;
     dir.identify(Identity { cluster, node })
 }
 

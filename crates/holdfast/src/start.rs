@@ -275,7 +275,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let listening = Listening::open(env.clone(), config(&env, &settings, &dir, telemetry).await?).await;
     let mut listening = listening.map_err(|e| anyhow!("{e}"))?;
     let (rocks, supervision) = Supervision::open(&env, &dir, &options).await?;
-    let stored = server::cluster::identity::load(&rocks.log)
+    let stored = server::membership::identity::load(&rocks.log)
         .with_context(|| format!("data directory {}", settings.data_dir.display()))?;
     dir.reconcile(stored.map(|server::Identity { cluster, node, .. }| Identity { cluster, node }))?;
     repair::carry_out_recovery(&env, &mut dir, &rocks).await?;

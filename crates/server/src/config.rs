@@ -10,8 +10,8 @@ use placement_planner::Locality;
 use security::Security;
 
 use crate::clock::ClockConfig;
-use crate::cluster::Identity;
 use crate::descriptors::Shares;
+use crate::membership::Identity;
 use crate::placement::Limits;
 use crate::telemetry::Telemetry;
 

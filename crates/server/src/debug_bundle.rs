@@ -20,11 +20,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 pub use self::ranges::surveyed_ranges;
-use crate::cluster::join_service::NOT_RUNNING;
-use crate::cluster::range_status::RangeStatuses;
-use crate::cluster::txn_status::LocalSql;
 use crate::config::Config;
 use crate::http::Health;
+use crate::membership::join_service::NOT_RUNNING;
+use crate::peers::range_status::RangeStatuses;
+use crate::peers::txn_status::LocalSql;
 
 /// One file of a node. It is part of an admin call, so new variants go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

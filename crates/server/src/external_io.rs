@@ -21,8 +21,8 @@ use tokio::sync::Semaphore;
 pub use self::calls::FolderCall;
 use self::remote_folder::RemoteFolder;
 use crate::Config;
-use crate::cluster::ask::{Answer as _, Encoded, NoAnswer};
-use crate::cluster::peers::Peers;
+use crate::peers::Peers;
+use crate::peers::ask::{Answer as _, Encoded, NoAnswer};
 
 /// The pieces of files that may be on their way to or from one node. A heartbeat waits behind no more than these.
 const PIECES_IN_FLIGHT: usize = 4;

@@ -12,8 +12,8 @@ use range::GarbageStatus;
 use replica::Store;
 use tokio::time::Instant;
 
-use crate::cluster::calls::Call;
-use crate::cluster::peers::Peers;
+use crate::peers::Peers;
+use crate::peers::calls::Call;
 use crate::placement::zones::Zones;
 use crate::planted::{self, Bug};
 

@@ -6,8 +6,8 @@ use base::metrics::Registry;
 use gateway::Gateway;
 use storage::{EngineStats, Engines};
 
-use crate::cluster::range_status::RangeStatuses;
-use crate::cluster::regions;
+use crate::peers::range_status::RangeStatuses;
+use crate::peers::regions;
 use crate::placement::range_log::Action;
 
 /// Reads metrics from the parts of a node at each scrape.

@@ -21,12 +21,13 @@ use storage::{Engines, Health};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::call_service::CallService;
-use crate::cluster::join_service::JoinService;
-use crate::cluster::{Identity, successor};
 use crate::config::Config;
+use crate::membership::Identity;
+use crate::membership::join_service::JoinService;
+use crate::peers::call_service::CallService;
 use crate::placement::mover::Mover;
 use crate::placement::overview::Overview;
+use crate::placement::successor;
 use crate::repair::Repair;
 use crate::{http, listen};
 

@@ -9,11 +9,11 @@ use gateway::Gateway;
 use proto::RangeEvent;
 use range::WaitGraph;
 
-use crate::cluster::calls::Call;
-use crate::cluster::inspection::{Inspection, NodeFacts, Work};
-use crate::cluster::range_status::RangeStatuses;
-use crate::cluster::regions::Distances;
 pub use crate::http::Peer;
+use crate::peers::calls::Call;
+use crate::peers::inspection::{Inspection, NodeFacts, Work};
+use crate::peers::range_status::RangeStatuses;
+use crate::peers::regions::Distances;
 use crate::placement::overview::RangeCosts;
 
 /// Builds the pages of a node.

@@ -4,6 +4,7 @@
 //!   every node            zones        reads the zone configurations from the catalog
 //!                         tie_recorder samples which ranges its transactions use together
 //!                         reporter     tells the planner its usage, and which of its ranges have changed
+//!                         replica_gc   deletes its replicas that their ranges no longer use
 //!   every leaseholder     splitter     splits its ranges that are large or busy, or lie in two zones
 //!                         mover        moves a replica or a leadership, or merges two ranges, as the planner asks
 //!                         settle       moves ranges to their regions at once, for a statement that waits
@@ -12,7 +13,7 @@
 //!   the planner           balancer     survey ──► the crate `placement-planner` ──► the leaseholders
 //! ```
 //! The planner is the leaseholder of the first range. So there is one at a time, and another node takes over when it
-//! fails. Each leaseholder keeps the number of its replicas itself, without a planner (`cluster::replication`).
+//! fails. Each leaseholder keeps the number of its replicas itself, without a planner ([`replication`]).
 
 pub mod balancer;
 pub mod departures;
@@ -21,11 +22,14 @@ pub mod frozen;
 pub mod mover;
 pub mod overview;
 pub mod range_log;
+pub mod replica_gc;
+pub mod replication;
 pub mod reporter;
 pub mod residency;
 pub mod settle;
 pub mod splitter;
 pub mod spread;
+pub(crate) mod successor;
 pub mod survey;
 pub mod tie_recorder;
 pub mod zones;

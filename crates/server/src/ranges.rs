@@ -13,8 +13,8 @@ use proto::{
 };
 use txn::{Coordinator, TxnOptions};
 
-use crate::cluster::range_lookup::RangeLookup;
-use crate::cluster::range_status::RangeStatuses;
+use crate::peers::range_lookup::RangeLookup;
+use crate::peers::range_status::RangeStatuses;
 use crate::placement::{settle, spread};
 
 /// The only Raft group of a new cluster. All other groups and ranges get their numbers from one counter.

@@ -25,8 +25,8 @@ use tokio::sync::watch;
 pub use self::calls::{RepairAnswer, RepairCall, RepairQuestion};
 pub use self::indexes::{IndexProblem, TableReport};
 pub use self::report::{Difference, RangeReport, ReplicaReport, Verdict};
-use crate::cluster::range_status::RangeStatuses;
-use crate::cluster::txn_status::LocalSql;
+use crate::peers::range_status::RangeStatuses;
+use crate::peers::txn_status::LocalSql;
 
 /// What a [`Repair`] is made of.
 pub struct Parts {

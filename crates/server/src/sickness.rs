@@ -29,8 +29,8 @@ use storage::Engine;
 use self::judge::{Judge, Quorums, Signs, Verdict};
 use self::reads::Reads;
 use self::report::Report;
-use crate::cluster::peers::Peers;
-use crate::cluster::successor::next_leader;
+use crate::peers::Peers;
+use crate::placement::successor::next_leader;
 
 /// Time is counted in looks. So a process that was paused does not take the pause for a stall of its disk.
 const LOOK_EVERY: Duration = Duration::from_millis(250);

@@ -486,7 +486,7 @@ impl Cluster {
                 Some(End::Inconsistent(what)) => return Err(format!("a check by {name} has found: {what}")),
                 Some(End::Failed(why))
                     if by_clock
-                        || server::cluster::old_copy::needs_restart(&why)
+                        || server::membership::old_copy::needs_restart(&why)
                         || machine.excuses > 0
                         || machine.excused > machine.started =>
                 {

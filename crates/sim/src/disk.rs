@@ -86,7 +86,7 @@ impl Disk {
     /// Whether the node of this disk would notice, also after a crash, that another node has got back this copy of its disk.
     pub fn reveals(&self, copy: &DiskCopy) -> bool {
         let here = self.log.fork_crashed();
-        server::cluster::old_copy::is_noticed(&here, &copy.log).expect("engines in memory can be read")
+        server::membership::old_copy::is_noticed(&here, &copy.log).expect("engines in memory can be read")
     }
 
     /// A copy of the durable content.

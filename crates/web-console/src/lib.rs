@@ -48,8 +48,8 @@ use axum::routing::{get, post};
 use exec::statement_stats::StatementReport;
 use exec::{Gathered, Observer};
 use proto::RangeStatus;
-use server::cluster::inspection::Inspected;
 use server::pages::{Parts, Peer};
+use server::peers::inspection::Inspected;
 
 use self::html::Html;
 use self::layout::{Frame, Page};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base::NodeId;
 use proto::RangeMode;
-use server::cluster::inspection::NodeFacts;
+use server::peers::inspection::NodeFacts;
 
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, optional, table, text};

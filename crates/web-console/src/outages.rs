@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::NodeId;
 use history::Event;
-use server::cluster::outage_log::LOST_AFTER;
+use server::peers::outage_log::LOST_AFTER;
 
 use super::window::SECOND;
 

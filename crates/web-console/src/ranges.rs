@@ -8,7 +8,7 @@ use base::{GroupId, NodeId, Span};
 use exec::KeyNames;
 use exec::table_reports::TableName;
 use proto::{RangeMode, RangeStatus};
-use server::cluster::range_status::covers;
+use server::peers::range_status::covers;
 use server::placement::overview::RangeCosts;
 
 use super::html::Column::{Long, Number, Word};

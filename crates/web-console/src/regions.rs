@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use base::NodeId;
 use proto::RangeStatus;
-use server::cluster::regions::{self, Distances};
 use server::pages::Parts;
+use server::peers::regions::{self, Distances};
 
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, table, text};

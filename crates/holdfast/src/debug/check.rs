@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use base::Key;
 use base::outln;
 use clap::{Args, ValueEnum};
-use server::cluster::admin::AdminError;
+use server::membership::admin::AdminError;
 use server::repair::{RepairAnswer, RepairQuestion};
 
 use super::{ask_repair, unexpected};

@@ -10,7 +10,7 @@ use base::outln;
 use clap::Args;
 use replica::lost_quorum::Survivor;
 use rpc::NodeEntry;
-use server::cluster::join_service::{Answer, Question};
+use server::membership::join_service::{Answer, Question};
 use server::repair::lost_quorum::{KeptRange, Plan, Survey, plan};
 use server::repair::{RepairAnswer, RepairQuestion};
 use tokio::time::Instant;

@@ -9,9 +9,9 @@ use rpc::NodeEntry;
 use serde::{Deserialize, Serialize};
 
 use super::SteadyClock;
-use crate::cluster::Identity;
-use crate::cluster::admin::{self, AdminError};
-use crate::cluster::join_service::{Answer, Question};
+use crate::membership::Identity;
+use crate::membership::admin::{self, AdminError};
+use crate::membership::join_service::{Answer, Question};
 
 /// Enough for a new connection with TLS to a node that is 300 ms away.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);

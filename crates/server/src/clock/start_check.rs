@@ -16,9 +16,9 @@ use tokio::time::Instant;
 
 use super::readings::{self, OtherClock, Reply};
 use super::{RUNBOOK, SteadyClock};
-use crate::cluster::Identity;
-use crate::cluster::join_service::JoinService;
 use crate::http::Health;
+use crate::membership::Identity;
+use crate::membership::join_service::JoinService;
 use crate::planted::{self, Bug};
 
 /// How long a node waits for a majority if nothing on its disk confirms its time.

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::readings::{self, Reply};
 use super::{RUNBOOK, SteadyClock};
-use crate::cluster::Identity;
+use crate::membership::Identity;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// The pause between two questions to the other nodes, while the node does not have the time of its machine.

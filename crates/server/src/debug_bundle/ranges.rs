@@ -12,7 +12,7 @@ use replica::lost_quorum::Survivor;
 use serde_json::{Value, json};
 
 use super::{json_rows, unix_ms};
-use crate::cluster::range_status::RangeStatuses;
+use crate::peers::range_status::RangeStatuses;
 
 /// The changes whose reasons have only fixed words and numbers. The reason of a repair names keys.
 const EXPLAINED_CHANGES: [&str; 4] = ["split", "merge", "move", "keep non-voters"];

@@ -10,8 +10,8 @@ use range::WaitGraph;
 use serde_json::{Value, json};
 
 use super::{json_rows, unix_ms};
-use crate::cluster::inspection::snapshot_jobs;
-use crate::cluster::range_status::RangeStatuses;
+use crate::peers::inspection::snapshot_jobs;
+use crate::peers::range_status::RangeStatuses;
 
 /// How long the read of the stored jobs waits for a quorum.
 const HISTORY_WITHIN: Duration = Duration::from_secs(5);

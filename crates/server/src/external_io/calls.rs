@@ -8,8 +8,8 @@ use bytes::Bytes;
 use external_storage::folder::{Piece, Upload};
 use external_storage::{Entry, Error, Folder, Store as _};
 
-use crate::cluster::ask::calls;
-use crate::cluster::calls::V6;
+use crate::peers::ask::calls;
+use crate::peers::calls::V6;
 
 base::threshold! {
     /// The largest part of a file, or of a list of files, in one message between nodes.

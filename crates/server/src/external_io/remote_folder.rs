@@ -19,9 +19,9 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::calls::{FolderCall, PIECE_BYTES};
-use crate::cluster::ask::Ask;
-use crate::cluster::calls::Call;
-use crate::cluster::peers::Peers;
+use crate::peers::Peers;
+use crate::peers::ask::Ask;
+use crate::peers::calls::Call;
 
 /// How long a call is repeated. A broken connection comes back in less, and a new node becomes known.
 const RETRY_FOR: Duration = Duration::from_secs(2);

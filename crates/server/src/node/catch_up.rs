@@ -11,8 +11,8 @@ use replica::{Followers, Store};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::leaders::Leaders;
-use crate::cluster::peers::Peers;
+use crate::peers::Peers;
+use crate::peers::leaders::Leaders;
 
 /// R1: a replica has caught up if it applies within this time what its leader has applied.
 const LAG_MAX: Duration = Duration::from_secs(1);

@@ -11,9 +11,9 @@ use rpc::Network;
 use storage::Engines;
 
 use crate::clock::SteadyClock;
-use crate::cluster::peers::Peers;
-use crate::cluster::range_status::RangeStatuses;
 use crate::metrics::Sampler;
+use crate::peers::Peers;
+use crate::peers::range_status::RangeStatuses;
 
 /// Updates the gauges of the connections to the other nodes.
 pub fn cluster_gauges(

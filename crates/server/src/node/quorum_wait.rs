@@ -21,9 +21,9 @@ use replica::Followers;
 use rpc::CallError;
 use tokio::time::Instant;
 
-use crate::cluster::calls::Call;
-use crate::cluster::leaders::Leaders;
-use crate::cluster::range_status::RangeStatuses;
+use crate::peers::calls::Call;
+use crate::peers::leaders::Leaders;
+use crate::peers::range_status::RangeStatuses;
 
 /// R3: a follower keeps up if it gets within this time what its leader has applied.
 const LAG_MAX: Duration = Duration::from_secs(1);

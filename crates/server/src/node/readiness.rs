@@ -10,7 +10,7 @@ use rpc::Trouble;
 use tokio::sync::watch;
 
 use super::catch_up::Lag;
-use crate::cluster::peers::Peers;
+use crate::peers::Peers;
 
 /// The interval of [`Readiness::await_reached`].
 const LOOK_EVERY: Duration = Duration::from_millis(100);

@@ -37,32 +37,29 @@ use super::health;
 use super::quorum_wait::QuorumWait;
 use super::readiness::Readiness;
 use super::{END_TIMEOUT, Identify, Node, StartError, StopOnDrop, failure, poisoned};
-use crate::cluster::admin_calls::{AdminApi, AdminCalls};
-use crate::cluster::call_service::Handlers;
-use crate::cluster::disk_history::DiskHistory;
-use crate::cluster::gateways::OtherGateways;
-use crate::cluster::join_service::JoinService;
-use crate::cluster::peers::Peers;
-use crate::cluster::range_lookup::RangeLookup;
-use crate::cluster::range_status::RangeStatuses;
-use crate::cluster::range_transport::{RaftTransport, RangeTransport};
-use crate::cluster::txn_status::{LocalSql, TxnStatus};
-use crate::cluster::upgrade::Upgrade;
-use crate::cluster::wait_peers::WaitPeers;
-use crate::cluster::{
-    Identity, deadlocks, identity, membership, old_copy, outage_log, rediscovery, replica_gc, replication,
-    write_pressure,
-};
 use crate::config::Config;
 use crate::debug_bundle::BundleSource;
 use crate::external_io::NodeStores;
 use crate::listen::Port;
+use crate::membership::admin_calls::{AdminApi, AdminCalls};
+use crate::membership::disk_history::DiskHistory;
+use crate::membership::join_service::JoinService;
+use crate::membership::upgrade::Upgrade;
+use crate::membership::{self, Identity, identity, old_copy, rediscovery};
 use crate::pages::{self, Pages};
+use crate::peers::call_service::Handlers;
+use crate::peers::gateways::OtherGateways;
+use crate::peers::range_lookup::RangeLookup;
+use crate::peers::range_status::RangeStatuses;
+use crate::peers::range_transport::{RaftTransport, RangeTransport};
+use crate::peers::txn_status::{LocalSql, TxnStatus};
+use crate::peers::wait_peers::WaitPeers;
+use crate::peers::{Peers, deadlocks, outage_log, write_pressure};
 use crate::placement::balancer::Balancer;
 use crate::placement::overview::Overview;
 use crate::placement::reporter::Reporter;
 use crate::placement::zones::Zones;
-use crate::placement::{frozen, splitter};
+use crate::placement::{frozen, replica_gc, replication, splitter};
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
 use crate::recorder::Recorder;
 use crate::recovery::{self, Recovery};
@@ -515,7 +512,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let stores = Arc::new(NodeStores::new(files_env, &self.config, peers.clone()));
         self.running.calls.open(Handlers {
             admission: self.admission.clone(),
-            batches: crate::cluster::batches::BatchService::new(store.clone()),
+            batches: crate::peers::batches::BatchService::new(store.clone()),
             stores: stores.clone(),
             stopping: self.stopping.clone(),
             engines: self.engines.clone(),
@@ -855,7 +852,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let (env, engines, stopping) = (self.env.clone(), self.engines.clone(), stop.clone());
         let reclaiming = crate::reclaim::run(env, engines, store.clone(), metrics);
         let keeping_logs =
-            crate::cluster::absent_nodes::run(store.clone(), peers.clone(), self.config.dead_after);
+            crate::peers::absent_nodes::run(store.clone(), peers.clone(), self.config.dead_after);
         self.spawn("reclaim", async move {
             stopping.run_until_cancelled(futures::future::join(reclaiming, keeping_logs)).await;
         });
@@ -882,7 +879,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             async move { admission.paced(std::pin::Pin::new(&mut analyzing)).await },
         );
         let granting =
-            crate::cluster::replica_leases::run(self.env.clone(), store.clone(), peers.clone(), node.clone());
+            crate::peers::replica_leases::run(self.env.clone(), store.clone(), peers.clone(), node.clone());
         self.spawn_until_stop("replica-leases", granting);
         self.spawn_until_stop("secret for handles", node.clone().await_handle_secret());
         let (saving, stopping) = (node.clone(), stop.clone());

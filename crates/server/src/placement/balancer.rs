@@ -31,8 +31,8 @@ use super::overview::{NodeSummary, Summary};
 use super::range_log::Action;
 use super::survey::{self, ANSWERED_WITHIN, History, Survey};
 use super::{Limits, PLAN_EVERY, splitter};
-use crate::cluster::calls::Call;
-use crate::cluster::range_status::RangeStatuses;
+use crate::peers::calls::Call;
+use crate::peers::range_status::RangeStatuses;
 use crate::ranges::{FIRST_RANGE, Ranges};
 
 /// The interval between two plans while a trial has moves left, or Raft groups change.

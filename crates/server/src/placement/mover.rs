@@ -9,8 +9,8 @@ use replica::Members;
 
 use super::overview::Claim;
 use super::residency;
-use crate::cluster::calls::Call;
-use crate::cluster::range_status::RangeStatuses;
+use crate::peers::calls::Call;
+use crate::peers::range_status::RangeStatuses;
 
 /// A new leaseholder is there long before.
 const TRANSFER_MAX: Duration = Duration::from_secs(10);

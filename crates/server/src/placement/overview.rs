@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use super::range_log::RangeLog;
 use super::reporter::Reporter;
 use super::tie_recorder::TieRecorder;
-use crate::cluster::txn_status::LocalSql;
+use crate::peers::txn_status::LocalSql;
 
 /// The cores that ranges take on the nodes of their leaseholders.
 pub type RangeCosts = BTreeMap<GroupId, f64>;

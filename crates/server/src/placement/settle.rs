@@ -23,10 +23,10 @@ use tokio::time::{Instant, timeout};
 
 use super::mover::{CONFIRMED_WITHIN, Mover};
 use super::range_log::Action;
-use crate::cluster::calls::Call;
-use crate::cluster::range_status::{RangeStatuses, covers};
-use crate::cluster::replication::look;
-use crate::cluster::replication::plan::members::{best_voters, non_voters};
+use super::replication::look;
+use super::replication::plan::members::{best_voters, non_voters};
+use crate::peers::calls::Call;
+use crate::peers::range_status::{RangeStatuses, covers};
 use crate::ranges::Ranges;
 
 /// How long no range may change before the statement fails.

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use super::Limits;
 use super::overview::Overview;
 use super::range_log::Action;
-use crate::cluster::peers::Peers;
+use crate::peers::Peers;
 use crate::ranges::Ranges;
 use crate::settings::SPLITS_BY_LOAD;
 

@@ -18,8 +18,8 @@ use txn::Coordinator;
 
 use super::mover::Mover;
 use super::overview::NodeSummary;
-use crate::cluster::calls::Call;
-use crate::cluster::range_status::RangeStatuses;
+use crate::peers::calls::Call;
+use crate::peers::range_status::RangeStatuses;
 
 /// The most moves and pauses for one range.
 const STEPS_MAX: usize = 12;

@@ -19,9 +19,9 @@ use super::Limits;
 use super::departures::Departures;
 use super::overview::{LedRange, NodeReport, Summary};
 use super::reporter::{Changes, Cursor, LedRanges};
-use crate::cluster::ask::NoAnswer;
-use crate::cluster::calls::Call;
-use crate::cluster::range_status::RangeStatuses;
+use crate::peers::ask::NoAnswer;
+use crate::peers::calls::Call;
+use crate::peers::range_status::RangeStatuses;
 
 /// A full node answers late, and needs the planner most.
 pub(super) const ANSWERED_WITHIN: Duration = Duration::from_secs(2);

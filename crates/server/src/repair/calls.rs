@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::damage::Condition;
 use super::lost_quorum::{Assignment, Survey};
 use super::{Pace, RangeReport, Repair, TableReport};
-use crate::cluster::ask::calls;
-use crate::cluster::calls::{Call, V5, V7};
+use crate::peers::ask::calls;
+use crate::peers::calls::{Call, V5, V7};
 
 calls! {
     /// A message from another node.

@@ -23,8 +23,8 @@ use storage::{Engine, Engines};
 use tokio::time::Instant;
 
 use super::{Repair, RepairAnswer, RepairCall, RepairQuestion};
-use crate::cluster::join_service::{Answer, Question};
-use crate::cluster::{admin, identity};
+use crate::membership::join_service::{Answer, Question};
+use crate::membership::{admin, identity};
 
 /// Interval between two looks at the engine, and at the other nodes.
 const LOOK_EVERY: Duration = Duration::from_secs(1);

@@ -25,7 +25,7 @@ use txn::{Coordinator, TxnOptions};
 
 pub use self::plan::{Empty, KeptRange, Plan, plan};
 use super::Repair;
-use crate::cluster::{Identity, identity};
+use crate::membership::{Identity, identity};
 use crate::node::StartError;
 use crate::placement::departures::{self, Departure};
 

@@ -16,8 +16,8 @@ use tokio::time::Instant;
 
 use super::report::{self, Difference, RangeReport, ReplicaReport, Verdict};
 use super::{Pace, Repair, RepairCall};
-use crate::cluster::ask::Ask;
-use crate::cluster::range_status::RangeStatuses;
+use crate::peers::ask::Ask;
+use crate::peers::range_status::RangeStatuses;
 use crate::placement::range_log::Action;
 
 /// Timeout of a call to a replica.

@@ -13,8 +13,8 @@ use proto::wire::message::{decode, encode};
 use proto::{KvError, RangeDescriptor, RangeStatus, Response, SessionStatus};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use server::cluster::calls::{Call, Relayed, TxnState};
-use server::cluster::join_service::{Answer, Question};
+use server::membership::join_service::{Answer, Question};
+use server::peers::calls::{Call, Relayed, TxnState};
 
 fn check<T: Serialize + DeserializeOwned>(recorded: &mut Recorded, kind: &str) -> Vec<T> {
     recorded.check(kind, decode::<T>, encode)
@@ -92,13 +92,13 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<Vec<replica::Followers>>(recorded, "followers-answer");
     check::<lock_waits::Report>(recorded, "wait-report-answer");
     check::<table_locks::Answer>(recorded, "table-locks-answer");
-    check::<server::cluster::write_pressure::WritePressure>(recorded, "write-pressure-answer");
+    check::<server::peers::write_pressure::WritePressure>(recorded, "write-pressure-answer");
     check::<advisory_locks::Usage>(recorded, "advisory-answer");
     check::<Option<txn::KnownRuns>>(recorded, "clocks-answer");
     check::<StatementReport>(recorded, "statements-answer");
     check::<Vec<exec::jobs::Job>>(recorded, "jobs-answer");
-    check::<server::cluster::inspection::Work>(recorded, "work-answer");
-    check::<server::cluster::inspection::NodeFacts>(recorded, "node-answer");
+    check::<server::peers::inspection::Work>(recorded, "work-answer");
+    check::<server::peers::inspection::NodeFacts>(recorded, "node-answer");
     check::<Result<server::repair::RangeReport, String>>(recorded, "check-answer");
     check::<Result<replica::Chunk, replica::CheckError>>(recorded, "checksum-answer");
     check::<exec::counters::NodeCounters>(recorded, "counters-answer");
@@ -125,7 +125,7 @@ fn calls_of_version_7_keep_their_bytes() {
     }
     check::<Result<Response, KvError>>(recorded, "range-answer");
     check::<Vec<Option<(Result<Response, KvError>, Vec<SpanRecord>)>>>(recorded, "bundle-answer");
-    check::<Option<server::cluster::range_lookup::LookupAnswer>>(recorded, "lookup-answer");
+    check::<Option<server::peers::range_lookup::LookupAnswer>>(recorded, "lookup-answer");
     check::<replica::NodeHeartbeatReply>(recorded, "heartbeat-answer");
     check::<server::placement::survey::Report>(recorded, "changes-answer");
     check::<Vec<replica::KeySample>>(recorded, "samples-answer");
@@ -146,7 +146,7 @@ fn calls_of_version_7_keep_their_bytes() {
 
     // The enums that are new in this version. A later variant is listed here once its sender checks the cluster version.
     recorded.has_variants::<proto::ExistingKeys>(&[]);
-    recorded.has_variants::<server::cluster::range_lookup::Lookup>(&[]);
+    recorded.has_variants::<server::peers::range_lookup::Lookup>(&[]);
     recorded.has_variants::<server::placement::settle::Step>(&["Leave"]);
     recorded.has_variants::<exec::running_ids::IdStatus>(&[]);
 }

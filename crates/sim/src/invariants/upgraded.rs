@@ -1,7 +1,7 @@
 //! After all faults, every node has stored the newest cluster version.
 
 use base::version::Version;
-use server::cluster::identity::load_versions;
+use server::membership::identity::load_versions;
 
 use crate::cluster::{Cluster, NODES};
 

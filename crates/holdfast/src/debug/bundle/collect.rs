@@ -7,9 +7,9 @@ use base::NodeId;
 use base::env::Env;
 use futures::future::{join, join_all, join3};
 use serde_json::{Value, json};
-use server::cluster::admin::{self, AdminError};
-use server::cluster::join_service::{Answer, NodeStatus, Question};
 use server::debug_bundle::{BundleFile, json_text, surveyed_ranges};
+use server::membership::admin::{self, AdminError};
+use server::membership::join_service::{Answer, NodeStatus, Question};
 use server::repair::{RepairAnswer, RepairQuestion};
 use tokio::time::Instant;
 

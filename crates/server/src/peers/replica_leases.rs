@@ -1,0 +1,100 @@
+//! Sends the grants of replica leases for the catalog and the global tables, in one call to each node.
+//! docs/internals/replica-leases.md has the protocol.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::env::Env;
+use base::version::Version;
+use base::{GroupId, NodeId, Span};
+use catalog::{Descriptor, Snapshot, keys};
+use proto::replica_leases::LeaseGrants;
+use replica::Store;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::Peers;
+use super::calls::Call;
+
+/// How often this node looks which ranges with global keys it leads.
+const LIST_EVERY: Duration = Duration::from_millis(200);
+/// How often it asks them whether their leases can be renewed. Each delay here is missing at the end of a lease.
+const RENEW_EVERY: Duration = Duration::from_millis(25);
+/// Writes that begin or end within this time share a call.
+const PAUSE_MIN: Duration = Duration::from_millis(2);
+/// A later answer is of no use, because the lease has ended.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// Runs as long as the node does, unless the node has no region.
+pub async fn run(env: Env, store: Store, peers: Peers, sql: Arc<exec::Node>) {
+    if env.topology().region().is_none() {
+        return;
+    }
+    while !env.topology().has_far_nodes() || !peers.network().version().is_active(Version::RELEASE_0_4) {
+        sleep(LIST_EVERY).await;
+    }
+    let (due, mut spans, mut version) = (store.grants_due(), BTreeSet::new(), None);
+    loop {
+        let catalog = sql.catalog.latest();
+        if version.replace(catalog.shared_version) != Some(catalog.shared_version) {
+            spans = global_spans(&catalog);
+        }
+        let (led, listed_at) = (led_ranges(&store, &spans), Instant::now());
+        if led.is_empty() {
+            sleep(LIST_EVERY).await;
+        }
+        while listed_at.elapsed() < LIST_EVERY {
+            for (node, grants) in collect_grants(&store, &led) {
+                env.spawn("replica-leases", send(store.clone(), peers.clone(), node, grants));
+            }
+            sleep(PAUSE_MIN).await;
+            let _is_idle = timeout(RENEW_EVERY, due.notified()).await;
+        }
+    }
+}
+
+/// The catalog, and one span for the global tables of each database that has some.
+fn global_spans(catalog: &Snapshot) -> BTreeSet<Span> {
+    let mut spans = BTreeSet::from([keys::whole_catalog()]);
+    for (_, descriptor) in catalog.descriptors() {
+        if let Descriptor::Table(table) = descriptor
+            && table.is_global()
+        {
+            spans.extend(datum::regions::global_span(table.row_spans().start().as_bytes()));
+        }
+    }
+    spans
+}
+
+/// The ranges that this node leads in these spans, each with the spans that it overlaps.
+fn led_ranges(store: &Store, spans: &BTreeSet<Span>) -> BTreeMap<GroupId, Vec<Span>> {
+    let mut led: BTreeMap<GroupId, Vec<Span>> = BTreeMap::new();
+    for span in spans {
+        // An engine that cannot be read stops the node.
+        for range in store.descriptors_in(span).unwrap_or_default() {
+            if store.is_leading(range.id) {
+                led.entry(range.id).or_default().push(span.clone());
+            }
+        }
+    }
+    led
+}
+
+fn collect_grants(store: &Store, led: &BTreeMap<GroupId, Vec<Span>>) -> BTreeMap<NodeId, LeaseGrants> {
+    let mut by_node: BTreeMap<NodeId, LeaseGrants> = BTreeMap::new();
+    for (range, spans) in led {
+        for (node, grant) in store.grant_replica_leases(*range, spans) {
+            by_node.entry(node).or_default().push((*range, grant));
+        }
+    }
+    by_node
+}
+
+/// The call is never relayed: the two nodes must check each other's clocks (T12). The next one replaces a lost one.
+async fn send(store: Store, peers: Peers, to: NodeId, grants: LeaseGrants) {
+    let call = Call::replica_leases(grants);
+    let answers = timeout(ANSWER_WITHIN, peers.call(to, &call)).await;
+    if let Ok(Ok(answers)) = answers {
+        store.note_lease_answers(to, &answers);
+    }
+}
