@@ -13,6 +13,7 @@ use crate::clock::ClockConfig;
 use crate::descriptors::Shares;
 use crate::membership::Identity;
 use crate::placement::Limits;
+use crate::settings::{CHECK_INTERVAL, DEAD_AFTER, MERGE_AFTER, RANGE_REQUESTS_MAX};
 use crate::telemetry::Telemetry;
 
 /// The configuration of a node.
@@ -132,6 +133,27 @@ impl Config {
         ];
         let memory = self.process_bytes.map(|bytes| (rpc::MEMORY_FLAG, bytes.to_string()));
         flags.into_iter().chain(memory).map(|(name, value)| (name.to_owned(), value)).collect()
+    }
+
+    /// The value of each flag that a cluster setting replaces, with the name and in the unit of that setting.
+    pub(crate) fn flag_values(&self) -> Vec<(&'static str, u64)> {
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let mut values = vec![
+            (MERGE_AFTER.entry().name, millis(self.range_limits.merge_after)),
+            (
+                RANGE_REQUESTS_MAX.entry().name,
+                self.range_limits.requests.unwrap_or(RANGE_REQUESTS_MAX.entry().default),
+            ),
+            (DEAD_AFTER.entry().name, millis(self.dead_after)),
+            (CHECK_INTERVAL.entry().name, millis(self.check_interval)),
+            (replica::SNAPSHOT_RATE.entry().name, self.rebalance_rate),
+            (catalog::zone::RANGE_MAX_BYTES.entry().name, self.range_limits.bytes),
+        ];
+        if let Some(traces) = &self.telemetry.traces {
+            let per_million = (traces.sample_ratio * 1e6).round() as u64;
+            values.push((base::trace::SAMPLES_PER_MILLION.entry().name, per_million));
+        }
+        values
     }
 
     /// The greatest number of SQL sessions.

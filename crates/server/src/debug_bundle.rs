@@ -25,6 +25,7 @@ use crate::http::Health;
 use crate::membership::join_service::NOT_RUNNING;
 use crate::peers::range_status::RangeStatuses;
 use crate::peers::txn_status::LocalSql;
+use crate::telemetry::ProcessFacts;
 
 /// One file of a node. It is part of an admin call, so new variants go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,17 +60,6 @@ impl BundleFile {
         (BundleFile::JobHistory, "job-history.json"),
         (BundleFile::Sessions, "sessions.json"),
     ];
-}
-
-/// What only the binary knows. It has removed the secrets.
-#[derive(Clone, Debug, Default)]
-pub struct ProcessFacts {
-    /// The text of `--version`.
-    pub version: &'static str,
-    /// The cores and the memory.
-    pub machine: Value,
-    /// The options that were given.
-    pub flags: Value,
 }
 
 /// Renders the files of this node, from those of its parts that have started.

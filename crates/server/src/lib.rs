@@ -32,6 +32,7 @@ mod reload;
 pub mod repair;
 mod settings;
 mod sickness;
+mod start_error;
 pub mod telemetry;
 pub mod worse_plans;
 
@@ -41,6 +42,7 @@ pub use clock::{ClockConfig, ClockReading, stored_bound};
 pub use config::Config;
 pub use exec::counters::note_blocks_read;
 pub use history::Config as HistoryConfig;
-pub use membership::Identity;
-pub use node::{Identify, Listening, Node, StartError};
+pub use membership::{Identify, Identity};
+pub use node::{Listening, Node};
 pub use rpc::{Condition, Trouble};
+pub use start_error::StartError;

@@ -27,8 +27,12 @@ use self::bootstrap::{Bootstrap, BootstrapConfig, JoinOutcome};
 pub use self::identity::Identity;
 use self::join_service::JoinService;
 use crate::config::Config;
-use crate::node::{Identify, StartError};
 use crate::ranges::FIRST_RANGE;
+use crate::start_error::StartError;
+
+/// Stores the identity of a new node outside of its engines. Called before the node tells it to any other node, so that
+/// an identity that others know is never lost.
+pub type Identify = Box<dyn FnOnce(Identity) -> Result<(), String> + Send>;
 
 /// The identity of this node and the other nodes that it knows: from its disk, or by creating or joining a cluster. A
 /// new identity is stored before any other node learns it.

@@ -22,13 +22,14 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
-use crate::membership::Identity;
 use crate::membership::join_service::JoinService;
+use crate::membership::{Identify, Identity};
 use crate::peers::call_service::CallService;
 use crate::placement::mover::Mover;
 use crate::placement::overview::Overview;
 use crate::placement::successor;
 use crate::repair::Repair;
+use crate::start_error::StartError;
 use crate::{http, listen};
 
 use quorum_wait::QuorumWait;
@@ -39,55 +40,6 @@ const CHECK_ENGINES_EVERY: Duration = Duration::from_secs(1);
 
 /// Timeout of each step of a stop that waits for other nodes or clients.
 const END_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Stores the identity of a new node outside of its engines. Called before the node tells it to any other node, so that
-/// an identity that others know is never lost.
-pub type Identify = Box<dyn FnOnce(Identity) -> Result<(), String> + Send>;
-
-/// Why a node did not start: one line for the operator.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// A port is in use, or the address does not belong to this machine.
-    #[error("cannot listen on {addr} for {what}: {why}")]
-    Listen {
-        /// The port: SQL, rpc or HTTP.
-        what: &'static str,
-        /// The address.
-        addr: String,
-        /// The reason.
-        why: String,
-    },
-    /// The file for the audit log cannot be written.
-    #[error("cannot write the audit file {0}: {1}")]
-    AuditFile(String, std::io::Error),
-    /// The clock's bound cannot be read or written, or the clock is broken.
-    #[error("clock: {0}")]
-    Clock(String),
-    /// The identity of the node cannot be read or stored.
-    #[error("{0}")]
-    Identity(String),
-    /// The replicas cannot be opened.
-    #[error(transparent)]
-    Store(#[from] replica::OpenError),
-    /// The node has failed while it was starting.
-    #[error("{0}")]
-    Failed(String),
-    /// The node has left the cluster while it was not running.
-    #[error("{0}")]
-    Removed(String),
-    /// The engine failed.
-    #[error(transparent)]
-    Storage(#[from] storage::Error),
-    /// The ranges cannot be served.
-    #[error("{0}")]
-    Ranges(#[from] proto::KvError),
-    /// The directory for temporary files cannot be used.
-    #[error("{0}")]
-    Transactions(#[from] txn::Error),
-    /// The system tables cannot be read or created.
-    #[error("system tables: {0}")]
-    Catalog(#[from] datum::Error),
-}
 
 /// A running node.
 pub struct Node {

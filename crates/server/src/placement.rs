@@ -71,6 +71,15 @@ impl Default for Limits {
 }
 
 impl Limits {
+    /// These limits, with the cluster settings for requests and merges in place of the flags.
+    pub(crate) fn with_settings(self) -> Limits {
+        Limits {
+            requests: RANGE_REQUESTS_MAX.entry().setting().or(self.requests),
+            merge_after: MERGE_AFTER.setting_or(self.merge_after),
+            ..self
+        }
+    }
+
     /// Whether load is CPU time. Otherwise it is a number of requests: the operator wants that, or older nodes may run.
     fn measures_cpu(&self, version: &ClusterVersion) -> bool {
         self.requests.unwrap_or(0) == 0 && version.is_active(Version::RELEASE_0_4)

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 pub use exec::telemetry::{Report, SpanIds, StatementTrace, TraceExport};
 use serde::{Deserialize, Serialize};
-
-use crate::debug_bundle::ProcessFacts;
+use serde_json::Value;
 
 /// The settings of a node's logs and traces. By default everything is off.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +21,17 @@ pub struct Telemetry {
     pub log_filter: Option<Arc<dyn LogFilter>>,
     /// What a debug bundle says about the process.
     pub process: ProcessFacts,
+}
+
+/// What only the binary knows. It has removed the secrets.
+#[derive(Clone, Debug, Default)]
+pub struct ProcessFacts {
+    /// The text of `--version`.
+    pub version: &'static str,
+    /// The cores and the memory.
+    pub machine: Value,
+    /// The options that were given.
+    pub flags: Value,
 }
 
 /// Says what the process logs.

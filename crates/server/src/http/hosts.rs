@@ -9,16 +9,13 @@ use std::net::IpAddr;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, header};
 
-use crate::config::Config;
-
 /// The names of this node. `None` allows all.
 pub struct Hosts(Option<Vec<String>>);
 
 impl Hosts {
-    /// The names of a node with this configuration.
-    pub fn of(config: &Config) -> Hosts {
-        let names = config.http_hosts.iter().chain(&config.advertise_addr).filter_map(|addr| host_of(addr));
-        Hosts(config.security.is_none().then(|| names.collect()))
+    /// The names in these addresses, or all names if the node is secure.
+    pub fn new<'a>(is_secure: bool, addrs: impl Iterator<Item = &'a String>) -> Hosts {
+        Hosts((!is_secure).then(|| addrs.filter_map(|addr| host_of(addr)).collect()))
     }
 
     /// Whether a request is meant for this node. One without `Host` does not come from a browser.

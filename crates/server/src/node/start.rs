@@ -36,7 +36,7 @@ use super::catch_up::{CatchUp, Lag};
 use super::health;
 use super::quorum_wait::QuorumWait;
 use super::readiness::Readiness;
-use super::{END_TIMEOUT, Identify, Node, StartError, StopOnDrop, failure, poisoned};
+use super::{END_TIMEOUT, Node, StopOnDrop, failure, poisoned};
 use crate::config::Config;
 use crate::debug_bundle::BundleSource;
 use crate::external_io::NodeStores;
@@ -45,7 +45,7 @@ use crate::membership::admin_calls::{AdminApi, AdminCalls};
 use crate::membership::disk_history::DiskHistory;
 use crate::membership::join_service::JoinService;
 use crate::membership::upgrade::Upgrade;
-use crate::membership::{self, Identity, identity, old_copy, rediscovery};
+use crate::membership::{self, Identify, Identity, identity, old_copy, rediscovery};
 use crate::pages::{self, Pages};
 use crate::peers::call_service::Handlers;
 use crate::peers::gateways::OtherGateways;
@@ -65,6 +65,7 @@ use crate::recorder::Recorder;
 use crate::recovery::{self, Recovery};
 use crate::repair::{self, Repair};
 use crate::sickness::{self, Watchdog};
+use crate::start_error::StartError;
 use crate::{audit_file, clock, gc, http, listen, memory_guard, reload};
 
 /// While a start waits for its ranges, it logs this often what it waits for. It waits without limit, because the other
@@ -127,7 +128,10 @@ impl Listening {
         }
         let (health, running) =
             (Arc::new(http::Health::new("opening the data directory")), StopOnDrop::default());
-        let hosts = http::Hosts::of(&config);
+        let hosts = http::Hosts::new(
+            config.security.is_some(),
+            config.http_hosts.iter().chain(&config.advertise_addr),
+        );
         let http =
             env.spawn("http", http::serve(http_port.listener, health.clone(), hosts, running.stop.clone()));
         Ok(Listening {
@@ -658,7 +662,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                     ("superuser_reserved_connections", config.sessions_reserved().to_string()),
                 ],
                 traces: config.telemetry.traces.clone(),
-                flag_values: crate::settings::flag_values(config),
+                flag_values: config.flag_values(),
                 zone: Zone {
                     range_max_bytes: config.range_limits.bytes,
                     gc_ttl: config.gc_ttl,

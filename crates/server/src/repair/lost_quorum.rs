@@ -26,8 +26,8 @@ use txn::{Coordinator, TxnOptions};
 pub use self::plan::{Empty, KeptRange, Plan, plan};
 use super::Repair;
 use crate::membership::{Identity, identity};
-use crate::node::StartError;
 use crate::placement::departures::{self, Departure};
+use crate::start_error::StartError;
 
 /// The node stops this long after its answer to a commit.
 const STOP_AFTER: Duration = Duration::from_millis(500);

@@ -1,7 +1,7 @@
 //! What `holdfast start` notes about its process for debug bundles.
 
 use serde_json::{Value, json};
-use server::debug_bundle::ProcessFacts;
+use server::telemetry::ProcessFacts;
 
 use crate::machine::Machine;
 use crate::options::StartOptions;
