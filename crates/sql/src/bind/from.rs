@@ -535,8 +535,8 @@ impl Binder<'_> {
             let value = self.resolve_unknown(value)?;
             let name = crate::bind::query::column_name(&table_function.call);
             let ty = value.ty();
-            let (columns, types) =
-                super::populate::composite_columns(ty).unwrap_or(vec![(name, ty)]).into_iter().unzip();
+            let fields = super::populate::composite_columns(ty).or_else(|| output_parameters(&value));
+            let (columns, types) = fields.unwrap_or(vec![(name, ty)]).into_iter().unzip();
             names.push(columns);
             bound.push(("", vec![value], types));
         }
@@ -623,4 +623,19 @@ impl Binder<'_> {
 pub(crate) fn without_position(mut e: Error) -> Error {
     e.fields_mut().position = None;
     e
+}
+
+/// The columns of a built-in scalar function that returns a `record`.
+fn output_parameters(call: &Expr) -> Option<Vec<(String, Type)>> {
+    const SEQUENCE_PARAMETERS: [(&str, Type); 7] = [
+        ("start_value", Type::Int8),
+        ("minimum_value", Type::Int8),
+        ("maximum_value", Type::Int8),
+        ("increment", Type::Int8),
+        ("cycle_option", Type::Bool),
+        ("cache_size", Type::Int8),
+        ("data_type", Type::Oid),
+    ];
+    matches!(call, Expr::Call { function, .. } if function.name == "pg_sequence_parameters")
+        .then(|| SEQUENCE_PARAMETERS.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect())
 }
