@@ -375,12 +375,33 @@ fn splice(text: &str, part: Range<usize>, mut edits: Vec<Edit>) -> String {
         if range.start < at || range.end > part.end {
             continue;
         }
-        out.push_str(text.get(at..range.start).unwrap_or_default());
-        out.push_str(&new);
+        push_apart(&mut out, text.get(at..range.start).unwrap_or_default());
+        // The N of `N'…'` stays at its string.
+        if new.starts_with('\'') && text.get(range.clone()).is_some_and(|old| old.starts_with('\'')) {
+            out.push_str(&new);
+        } else {
+            push_apart(&mut out, &new);
+        }
         at = range.end;
     }
-    out.push_str(text.get(at..part.end).unwrap_or_default());
+    push_apart(&mut out, text.get(at..part.end).unwrap_or_default());
     out
+}
+
+/// Appends tokens, with a blank if the first one would join the last one of `out`: `'a'in(c)` must not become
+/// `'a'::textin(c)`.
+fn push_apart(out: &mut String, tokens: &str) {
+    let is_in_word = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..);
+    let joins = match (out.bytes().next_back(), tokens.bytes().next()) {
+        // A name can also become the prefix of `E'…'` or `U&"…"`.
+        (Some(last), Some(first)) if is_in_word(last) => is_in_word(first) || matches!(first, b'\'' | b'&'),
+        (Some(last @ (b'"' | b'\'')), Some(first)) => last == first,
+        _ => false,
+    };
+    if joins {
+        out.push(' ');
+    }
+    out.push_str(tokens);
 }
 
 /// A view's text, and the objects that it names itself. Objects that only the views in it name are left out.
