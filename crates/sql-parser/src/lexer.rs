@@ -62,6 +62,13 @@ pub struct Token {
     pub end: u32,
 }
 
+impl Token {
+    /// Whether it is the N of `N'…'`.
+    pub fn is_national_prefix(&self) -> bool {
+        self.kw == K::NCHAR && self.end == self.pos + 1
+    }
+}
+
 fn is_op(c: u8) -> bool {
     matches!(
         c,

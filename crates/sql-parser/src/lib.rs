@@ -215,7 +215,34 @@ pub fn parse(text: &str) -> Result<Vec<Parsed>> {
 }
 
 fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {
-    let mut parser = Parser::new(text)?;
+    statements(&mut Parser::new(text)?)
+}
+
+/// [`parse`] for a text of the catalog.
+pub fn parse_stored(text: &str) -> Result<Vec<Parsed>> {
+    datum::interrupt::compiling(text.len(), || read_stored(text, statements))
+}
+
+/// Parses the stored text of a standard body.
+pub fn parse_standard_body(text: &str) -> Result<Vec<Parsed>> {
+    read_stored(text, |parser| parser.standard_body())
+}
+
+/// Reads a text of the catalog. Up to version 0.5.0 `N'…'` was a plain string, so the text may have one where the
+/// grammar needs that, as in `date N'…'`.
+fn read_stored<T>(text: &str, read: impl Fn(&mut Parser<'_>) -> Result<T>) -> Result<T> {
+    read(&mut Parser::new(text)?).or_else(|error| {
+        let mut parser = Parser::new(text)?;
+        if !parser.toks.iter().any(lexer::Token::is_national_prefix) {
+            return Err(error);
+        }
+        parser.toks.retain(|token| !token.is_national_prefix());
+        read(&mut parser)
+    })
+}
+
+fn statements(parser: &mut Parser<'_>) -> Result<Vec<Parsed>> {
+    let text = parser.src;
     let source: Arc<str> = text.into();
     let mut out = Vec::new();
     loop {
@@ -262,14 +289,15 @@ fn is_history_view(source: &str, token: &lexer::Token) -> bool {
 /// that it covers with its operands. The text has statements, a standard body or an expression.
 pub fn operator_spans(text: &str) -> Result<Vec<(ast::Pos, std::ops::Range<usize>)>> {
     let spans = |parse: fn(&mut Parser<'_>) -> Result<()>| {
-        let mut parser = Parser::new(text)?;
-        parser.operator_spans = Some(Vec::new());
-        while parser.peek().tok != Tok::End {
-            if !parser.eat_punct(b';') {
-                parse(&mut parser)?;
+        read_stored(text, |parser| {
+            parser.operator_spans = Some(Vec::new());
+            while parser.peek().tok != Tok::End {
+                if !parser.eat_punct(b';') {
+                    parse(parser)?;
+                }
             }
-        }
-        Ok(parser.operator_spans.unwrap_or_default())
+            Ok(parser.operator_spans.take().unwrap_or_default())
+        })
     };
     spans(|parser| parser.statement().map(drop))
         .or_else(|_: Error| spans(|parser| parser.standard_body().map(drop)))
@@ -278,12 +306,13 @@ pub fn operator_spans(text: &str) -> Result<Vec<(ast::Pos, std::ops::Range<usize
 
 /// Parses an expression that stands alone: a default, a CHECK condition.
 pub fn parse_expr(text: &str) -> Result<ast::Expr> {
-    let mut parser = Parser::new(text)?;
-    let found = parser.expr()?;
-    if parser.peek().tok != Tok::End {
-        return Err(parser.error());
-    }
-    Ok(found)
+    read_stored(text, |parser| {
+        let found = parser.expr()?;
+        if parser.peek().tok != Tok::End {
+            return Err(parser.error());
+        }
+        Ok(found)
+    })
 }
 
 /// Parses a query that stands alone: a view's text.
@@ -293,13 +322,14 @@ pub fn parse_query(text: &str) -> Result<ast::Query> {
 
 /// The same, with the depth of its syntax tree.
 pub fn parse_view(text: &str) -> Result<(ast::Query, u32)> {
-    let mut parser = Parser::new(text)?;
-    let found = parser.query()?;
-    parser.eat_punct(b';');
-    if parser.peek().tok != Tok::End {
-        return Err(parser.error());
-    }
-    Ok((found, parser.height))
+    read_stored(text, |parser| {
+        let found = parser.query()?;
+        parser.eat_punct(b';');
+        if parser.peek().tok != Tok::End {
+            return Err(parser.error());
+        }
+        Ok((found, parser.height))
+    })
 }
 
 /// Turns an error's byte offset into PostgreSQL's position: characters, from 1.

@@ -19,7 +19,6 @@ use super::view_text::{Mentions, ViewText};
 use crate::BindContext;
 use crate::parse::Parsed;
 use crate::parse::ast::NO_POS;
-use crate::parse::parser::Parser;
 use crate::statement::StatementKind;
 
 /// The statements of a routine in the language SQL.
@@ -28,7 +27,7 @@ use crate::statement::StatementKind;
 /// Those of parsing.
 pub fn parse_body(routine: &RoutineDescriptor) -> Result<Vec<Parsed>> {
     match routine.has_standard_body {
-        true => Parser::new(&routine.body)?.standard_body(),
+        true => crate::parse::parse_standard_body(&routine.body),
         false => crate::parse(&routine.body),
     }
 }

@@ -151,7 +151,7 @@ pub fn bind_view(
 ) -> Result<Box<plan::Query>> {
     let text = StoredDefinition::View(view).text();
     let no_query = || Error::internal(format!("\"{}\" has no query", view.name));
-    let parsed = crate::parse(text)?.pop().ok_or_else(no_query)?;
+    let parsed = crate::parse::parse_stored(text)?.pop().ok_or_else(no_query)?;
     let mut binder = Binder::for_view(text, Definition::of_view(view), catalog, context);
     binder.xmin = super::xmin::XminState::of(text);
     let bound = binder.bind_statement(&parsed.statement, &parsed).map_err(without_position)?;

@@ -578,7 +578,11 @@ impl<'t> ViewText<'t> {
         let [opening, closing] = mentions.member_operator_edits(text, &tokens, name)?;
         let (objects, literals) =
             (mentions.object_edits(text, &tokens, name), mentions.name_edits(text, &tokens, name));
-        Ok(splice(text, 0..text.len(), [first, opening, objects, literals, closing, last].concat()))
+        // Only earlier releases have stored `N'…'`, in which it is a plain string.
+        let prefixes = tokens.iter().filter(|token| token.is_national_prefix());
+        let plain: Vec<Edit> =
+            prefixes.map(|token| (token.pos as usize..token.end as usize, String::new())).collect();
+        Ok(splice(text, 0..text.len(), [first, opening, objects, literals, plain, closing, last].concat()))
     }
 
     /// `t.a` for `a`, `(t.a)::numeric` where it is compared with a numeric, `'x'::text` for `'x'`. The operands at

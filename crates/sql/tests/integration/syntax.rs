@@ -85,6 +85,17 @@ const REFUSED: &[(&str, &str, usize)] = &[
     ("DROP", "syntax error at end of input", 5),
 ];
 
+/// Version 0.5.0 has stored such texts.
+#[test]
+fn only_a_stored_text_may_have_a_national_string_in_place_of_a_plain_one() {
+    let query = "SELECT date N'2020-01-02', interval n'1' day, N'x'";
+    assert_eq!(parse(query).err().map(|error| error.code()), Some("42601"));
+    assert!(parse::parse_stored(query).is_ok());
+    assert!(parse::parse_query(query).is_ok());
+    assert!(parse::parse_expr("a < date N'2020-01-02'").is_ok());
+    assert!(parse::parse_standard_body("RETURN date N'2020-01-02'").is_ok());
+}
+
 #[test]
 fn rare_forms_are_accepted() {
     let refused: Vec<String> =
