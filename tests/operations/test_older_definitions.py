@@ -137,3 +137,25 @@ def test_other_roles_cannot_steer_the_choices_of_an_older_definition(start):
     assert run(url, "SELECT *, body() FROM v") == ["app|app"]
     finish_upgrade(node)
     assert run(node.url(), "SELECT *, body() FROM v") == ["app|app"]
+
+
+@pytest.mark.long
+def test_a_definition_from_before_version_9_keeps_its_overloads(start):
+    """Its calls got the domain of an array's elements, and so another function."""
+    node = start(flags=["--hold-version", "8"])
+    query = "SELECT kind(one), kind(each), each = one AS same, one = one FROM contact, unnest(several) each"
+    node.sql(f"""CREATE DOMAIN email AS text;
+        CREATE FUNCTION kind(text) RETURNS text RETURN 'text';
+        CREATE FUNCTION kind(email) RETURNS text RETURN 'email';
+        CREATE FUNCTION never(email, email) RETURNS bool RETURN false;
+        CREATE OPERATOR = (leftarg = email, rightarg = email, function = never);
+        CREATE TABLE contact (one email, several email[]);
+        INSERT INTO contact VALUES ('a', '{{a}}');
+        CREATE VIEW older (a, b, c, d) AS {query}""")
+    assert run(node.url(), "TABLE older") == ["email|text|t|f"]
+    assert node.stop() == 0
+    node.flags = []
+    node.start()
+    newer = f"CREATE OR REPLACE VIEW newer (a, b, c, d) AS {query}"
+    eventually(lambda: run(node.url(), newer, "TABLE newer")[-1] == "email|email|f|f")
+    assert run(node.url(), "TABLE older") == ["email|text|t|f"]

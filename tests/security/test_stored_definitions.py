@@ -44,7 +44,7 @@ def test_a_dump_a_copy_and_a_shown_view_have_the_same_meaning(fresh_node):
     psql(source, "-c", CONTESTED)
     assert meaning(source) == MEANING
     dump = subprocess.run([program("pg_dump"), source], capture_output=True, text=True, check=True).stdout
-    assert "/* 8:" not in dump
+    assert "/* 8:" not in dump and "/* 9:" not in dump
     script = fresh_node.directory.parent / "dump.sql"
     script.write_text(dump)
     psql(fresh_node.url("dumped"), "-f", script)

@@ -5,13 +5,15 @@
 //!   /* 8: literals */ SELECT a FROM t WHERE at < '2030-01-02 00:00:00+00'
 //! ```
 //! The text is bound at each use, but finds only the users' routines, operators, casts, range constructors,
-//! collations and extensions that the comment lists. A text from before cluster version 8 has no comment.
+//! collations and extensions that the comment lists. A text from before cluster version 8 has no comment. One from
+//! cluster version 9 on has `9:` in place of `8:`.
 
 use std::collections::BTreeSet;
 
 use crate::DescriptorId;
 
-const START: &str = "/* 8:";
+const START_8: &str = "/* 8:";
+const START_9: &str = "/* 9:";
 const END: &str = " */ ";
 
 /// What binding has chosen for a stored text.
@@ -21,6 +23,8 @@ pub struct Choices {
     pub objects: BTreeSet<DescriptorId>,
     /// Empty unless the choices were made later than the text was written.
     pub doubts: BTreeSet<Doubt>,
+    /// Arrays and the results of functions keep their domains in the text. They do from cluster version 9 on.
+    pub keeps_domains: bool,
 }
 
 /// Why a text from before cluster version 8 may not mean what its author meant.
@@ -48,7 +52,7 @@ impl Doubt {
 impl Choices {
     /// Those of a stored text.
     pub fn of_text(text: &str) -> Option<Choices> {
-        let mut choices = Choices::default();
+        let mut choices = Choices { keeps_domains: text.starts_with(START_9), ..Choices::default() };
         for word in split(text)?.0.split_whitespace() {
             match [Doubt::Overloads, Doubt::Literals, Doubt::Clock].into_iter().find(|it| it.name() == word) {
                 Some(doubt) => choices.doubts.insert(doubt),
@@ -62,7 +66,8 @@ impl Choices {
     pub fn mark(&self, text: &str) -> String {
         let ids = self.objects.iter().map(|id| id.0.to_string());
         let words = ids.chain(self.doubts.iter().map(|doubt| doubt.name().to_owned()));
-        let start = words.fold(START.to_owned(), |start, word| start + " " + &word);
+        let start = if self.keeps_domains { START_9 } else { START_8 };
+        let start = words.fold(start.to_owned(), |start, word| start + " " + &word);
         format!("{start}{END}{}", Choices::unmarked(text))
     }
 
@@ -73,7 +78,7 @@ impl Choices {
 }
 
 fn split(text: &str) -> Option<(&str, &str)> {
-    text.strip_prefix(START)?.split_once(END)
+    text.strip_prefix(START_8).or_else(|| text.strip_prefix(START_9))?.split_once(END)
 }
 
 #[cfg(test)]
@@ -86,7 +91,11 @@ mod tests {
         let doubts = BTreeSet::from([Doubt::Overloads, Doubt::Literals, Doubt::Clock]);
         for (choices, stored) in [
             (Choices::default(), "/* 8: */ SELECT 1 /* a */ "),
-            (Choices { objects, doubts }, "/* 8: 16402 16417 overloads literals clock */ SELECT 1 /* a */ "),
+            (Choices { keeps_domains: true, ..Choices::default() }, "/* 9: */ SELECT 1 /* a */ "),
+            (
+                Choices { objects, doubts, keeps_domains: false },
+                "/* 8: 16402 16417 overloads literals clock */ SELECT 1 /* a */ ",
+            ),
         ] {
             assert_eq!(choices.mark("SELECT 1 /* a */ "), stored);
             assert_eq!(choices.mark(stored), stored);

@@ -68,9 +68,9 @@ impl IdMap {
             Named::Id(id) if id.0 >= FIRST_USER_ID => Some(self.oid(id.0).to_string()),
             _ => None,
         });
-        let marked = Choices::of_text(text).and_then(|Choices { objects, doubts }| {
+        let marked = Choices::of_text(text).and_then(|Choices { objects, doubts, keeps_domains }| {
             let objects = objects.into_iter().map(|id| self.get(id)).collect::<Option<_>>()?;
-            Some(Choices { objects, doubts }.mark(&new))
+            Some(Choices { objects, doubts, keeps_domains }.mark(&new))
         });
         marked.unwrap_or(new)
     }

@@ -316,6 +316,7 @@ impl Session {
                 is_qualified: false,
                 standard_body: self.nesting.standard_body.as_deref(),
                 stores_choices: self.node.version.is_active(Version::RELEASE_0_5),
+                is_before_version_9: !self.node.version.is_active(Version::RELEASE_0_6),
                 inlines: true,
                 takes_outline,
                 pin: self.node.pinned_plan(self.shared.database, parsed).filter(|_| variables.is_none()),

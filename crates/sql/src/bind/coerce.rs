@@ -400,6 +400,9 @@ impl Binder<'_> {
             },
             Expr::Array(items, _) => items.first().map_or(-1, |first| {
                 let ty = ColumnType::with_typmod(first.ty(), self.same_typmod(items.iter(), first.ty()));
+                if !self.keeps_domains() {
+                    return ty.typmod.max(-1);
+                }
                 // Members that are arrays add a dimension, and the result does not have their own domain.
                 ty.element().unwrap_or(ty).typmod
             }),

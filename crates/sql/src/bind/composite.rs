@@ -174,7 +174,11 @@ impl Binder<'_> {
 
     /// The OID of an expression's type, if that is a domain or an array of one.
     pub(super) fn domain_oid(&self, value: &Expr) -> Option<u32> {
-        self.oid_of_domain(self.column_type(value))
+        // A direct call of a routine has its domain in older definitions too.
+        let callee = sql_eval::routine::called(value).filter(|_| !self.keeps_domains());
+        let declared =
+            callee.and_then(|id| self.catalog.routine_by_id(catalog::DescriptorId(id))?.returns.declared());
+        self.oid_of_domain(declared.unwrap_or_else(|| self.column_type(value)))
     }
 
     /// The same for a type.

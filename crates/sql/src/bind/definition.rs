@@ -139,6 +139,15 @@ impl Binder<'_> {
         self.definition.as_deref().filter(|_| !self.stored_text)
     }
 
+    /// See [`Choices::keeps_domains`]. With its domain, a value of an older definition could call another overload.
+    pub(super) fn keeps_domains(&self) -> bool {
+        match self.own_definition().map(|definition| &definition.candidates) {
+            Some(Candidates::Chosen(choices)) => choices.keeps_domains,
+            Some(_) => false,
+            None => !(self.is_before_version_9 && self.is_noting()),
+        }
+    }
+
     /// Whether a role is a superuser, or owns the definition.
     pub(super) fn is_trusted(&self, owner: &str) -> bool {
         self.own_definition().is_none_or(|definition| definition.owner == owner)

@@ -173,6 +173,8 @@ pub(crate) struct Binder<'a> {
     definition: Option<Box<definition::Definition>>,
     /// See [`nested::RoutineNames::stores_choices`].
     stores_choices: bool,
+    /// See [`nested::RoutineNames::is_before_version_9`].
+    is_before_version_9: bool,
     /// See [`crate::statement::CreateTable::own_names`].
     new_relations: Vec<String>,
     /// The meaning of what is bound now.
@@ -265,6 +267,7 @@ impl<'a> Binder<'a> {
             is_ddl: false,
             definition: None,
             stores_choices: false,
+            is_before_version_9: false,
             new_relations: Vec::new(),
             semantics: ctx.session.semantics(),
             stored_semantics: ctx.session.stored_semantics(),

@@ -23,6 +23,8 @@ pub struct RoutineNames<'a> {
     pub standard_body: Option<&'a RoutineDescriptor>,
     /// The cluster version allows [`catalog::Choices`] in the definitions that the statement creates.
     pub stores_choices: bool,
+    /// Nodes of version 0.5.0 may bind those definitions, so they do not [keep domains](catalog::Choices::keeps_domains).
+    pub is_before_version_9: bool,
     /// The statement is bound to be run, so the bodies of SQL functions may take the place of their calls.
     pub inlines: bool,
     /// The caller can run an [outline](crate::plan::Query::is_outline).
@@ -60,6 +62,7 @@ pub fn bind_in_routine(
         binder.enter_body(routine);
     }
     binder.stores_choices = names.stores_choices;
+    binder.is_before_version_9 = names.is_before_version_9;
     for (at, (name, columns)) in names.tables.iter().enumerate() {
         let kind = CteKind::Work(transition_table_id(at), 0);
         binder.cte_scope.push(CteEntry { name: (*name).into(), columns: columns.to_vec(), kind });

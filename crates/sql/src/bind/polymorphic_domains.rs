@@ -13,7 +13,8 @@ impl Binder<'_> {
     /// `ty` with the domain that a user's routine is declared to return. `args` begin with the header of a call.
     pub(super) fn routine_result(&self, args: &[Expr], ty: Type) -> ColumnType {
         let callee = routine::parts(args).and_then(|(id, ..)| self.catalog.routine_by_id(DescriptorId(id)));
-        let declared = callee.and_then(|callee| callee.returns.declared()).filter(|own| own.ty == ty);
+        let declared = callee.and_then(|callee| callee.returns.declared());
+        let declared = declared.filter(|own| own.ty == ty && self.keeps_domains());
         ColumnType::with_typmod(ty, declared.map_or(-1, |own| own.without_modifier().typmod))
     }
 
@@ -26,7 +27,7 @@ impl Binder<'_> {
         args: &[Expr],
         ty: Type,
     ) -> ColumnType {
-        if !matches!(result, ReturnType::AnyElement | ReturnType::AnyArray) {
+        if !matches!(result, ReturnType::AnyElement | ReturnType::AnyArray) || !self.keeps_domains() {
             return ty.into();
         }
         let mut elements = params.iter().zip(args).filter_map(|(param, arg)| match param {
@@ -50,7 +51,8 @@ impl Binder<'_> {
             ("", [value]) => Some(self.column_type(value)),
             _ => None,
         };
-        let domain = found.filter(|own| own.ty == ty.ty && own.named_domain().is_some());
+        let domain =
+            found.filter(|own| own.ty == ty.ty && own.named_domain().is_some() && self.keeps_domains());
         domain.map_or(ty, |own| ColumnType { typmod: own.typmod, ..ty })
     }
 

@@ -79,7 +79,8 @@ pub(super) fn bind_stored_body<'t>(
     catalog: &dyn CatalogView,
     context: &BindContext<'_>,
 ) -> Result<(ViewText<'t>, Vec<(DescriptorId, ColumnId)>)> {
-    let body = bind_body(routine, &parse_body(routine)?, Some(Box::new(definition)), catalog, context)?;
+    let body =
+        bind_body(routine, &parse_body(routine)?, Some(Box::new(definition)), false, catalog, context)?;
     Ok((ViewText { text: &routine.body, mentions: body.mentions }, body.written))
 }
 
@@ -91,11 +92,12 @@ struct BoundBody {
     depends_on: Vec<DescriptorId>,
 }
 
-/// Without a definition, the body is new.
+/// Without a definition, the body is new. Only then `is_before_version_9` counts.
 fn bind_body(
     routine: &RoutineDescriptor,
     statements: &[Parsed],
     mut definition: Option<Box<Definition>>,
+    is_before_version_9: bool,
     catalog: &dyn CatalogView,
     context: &BindContext<'_>,
 ) -> Result<BoundBody> {
@@ -116,6 +118,7 @@ fn bind_body(
         }
         let mut binder = Binder::new(catalog, &context, parsed.source.clone());
         binder.routine.variables = Some(&parameters);
+        binder.is_before_version_9 = is_before_version_9;
         binder.path = definition.is_some().then(|| binder.policy_path());
         // The statements share one record of names, so their columns need different ids.
         (binder.mentions, binder.definition, binder.cols) = (Some(body.mentions), definition, cols);
@@ -272,9 +275,9 @@ impl Binder<'_> {
         statements: &[Parsed],
     ) -> Result<()> {
         let BoundBody { mentions, depends_on, .. } =
-            bind_body(routine, statements, None, self.catalog, self.ctx)?;
+            bind_body(routine, statements, None, self.is_before_version_9, self.catalog, self.ctx)?;
         let text = mentions.qualified(&self.source, bytes, &|id| self.name_to_store(id, &[]))?;
-        routine.body = self.with_choices(text, &mentions.choices());
+        routine.body = self.with_choices(text, mentions.choices());
         (routine.has_standard_body, routine.depends_on) = (true, depends_on);
         Ok(())
     }

@@ -260,7 +260,9 @@ impl Binder<'_> {
             params.iter().enumerate().map(|(index, args)| Candidate { args, variadic: false, index });
         let unknown = || no_function(&written_signature(call, &types)).at(pos as usize);
         let candidates: Vec<Candidate<'_>> = candidates.collect();
-        let choice = if overloads.iter().any(|overload| has_domain(&overload.declared)) {
+        let choice = if self.keeps_domains()
+            && overloads.iter().any(|overload| has_domain(&overload.declared))
+        {
             let values: Vec<&Expr> = values.iter().collect();
             self.choose_declared(&candidates, &|at| Some(&overloads.get(at)?.declared[..]), &values, false)
         } else {

@@ -72,7 +72,7 @@ impl Binder<'_> {
         array: (&Expr, Pos),
     ) -> Result<Option<Expr>> {
         let element = array.0.ty().element();
-        let declared = self.column_type(array.0).element();
+        let declared = self.column_type(array.0).element().filter(|_| self.keeps_domains());
         let sample = with_domain(Expr::Const(Datum::Null, element.unwrap_or(Type::Unknown)), declared);
         let Some(operator) = self.user_operator(op, [left.0, &sample])? else { return Ok(None) };
         if let Some(clause) = self.level().clause.no_subquery() {

@@ -68,6 +68,6 @@ impl Binder<'_> {
             return Err(Error::unsupported("a policy that reads a temporary table"));
         }
         let text = mentions.qualified(&self.source, place, &|id| self.name_to_store(id, &[]))?;
-        Ok(self.with_choices(text, &mentions.choices()))
+        Ok(self.with_choices(text, mentions.choices()))
     }
 }

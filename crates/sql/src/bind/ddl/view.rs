@@ -87,7 +87,7 @@ impl Binder<'_> {
             or_replace: create.or_replace,
             becomes_temporary,
             columns,
-            query: self.with_choices(text, &mentions.choices()),
+            query: self.with_choices(text, mentions.choices()),
             search_path,
             options: security_options(create.options.iter().map(|(name, value)| (name, Some(value))), true)?
                 .into_iter()

@@ -76,7 +76,7 @@ impl Mentions {
         let routines = self.calls.values().filter_map(|call| call.routine);
         let objects = routines.chain(self.unnamed.iter().chain(&self.chosen).copied()).collect();
         let doubts = self.readings.iter().flat_map(|reading| &reading.doubts).copied().collect();
-        Choices { objects, doubts }
+        Choices { objects, doubts, keeps_domains: false }
     }
 
     /// Whether the text calls another function of the same name, or a user's routine has the name of a built-in one.
