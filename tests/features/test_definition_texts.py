@@ -28,3 +28,15 @@ def test_inserted_text_joins_no_word(session, query):
     session.execute("ALTER TABLE t RENAME word TO term; ALTER TABLE t RENAME n TO m; ALTER TABLE t RENAME TO u")
     [(shown,)] = rows(session, "SELECT pg_get_viewdef('v')")
     assert rows(session, "TABLE v") == rows(session, shown) == expected
+
+
+def test_a_view_with_aliases_of_columns_can_be_written(session):
+    session.execute("""CREATE TABLE t (a int, b int, c int DEFAULT 9);
+        CREATE VIEW swapped AS SELECT a, x.b, c FROM t x (b, a) WHERE b > 0 WITH CHECK OPTION;
+        CREATE VIEW outer_view AS SELECT first, b FROM swapped y (first) WHERE first < 100""")
+    session.execute("INSERT INTO swapped (a, b) VALUES (-1, 2), (100, 3), (5, 4)")
+    assert rows(session, "UPDATE outer_view SET first = b * 10 WHERE b < 4 RETURNING *") == [(20, 2)]
+    session.execute("DELETE FROM swapped WHERE a = 5")
+    assert rows(session, "TABLE t ORDER BY a") == [(2, 20, 9), (3, 100, 9)]
+    with pytest.raises(psycopg.errors.WithCheckOptionViolation):
+        session.execute("INSERT INTO swapped VALUES (1, -1)")

@@ -251,9 +251,12 @@ impl Binder<'_> {
         self.policies.view_owner = before;
         let mut target = target?;
         let named = target.order.iter().copied().chain(target.shown.addressable_hidden_columns());
-        let columns: Vec<(SmolStr, usize)> =
+        let mut columns: Vec<(SmolStr, usize)> =
             named.map(|at| (SmolStr::new(&target.shown.columns[at].name), at)).collect();
-        let name = alias.map_or_else(|| SmolStr::new(&target.shown.name), |alias| alias.text.clone());
+        for ((name, _), new) in columns.iter_mut().zip(alias.iter().flat_map(|alias| &alias.columns)) {
+            name.clone_from(&new.text);
+        }
+        let name = alias.map_or_else(|| SmolStr::new(&target.shown.name), |alias| alias.name.text.clone());
         let over_base = |expr: &ast::Expr| ViewExpr {
             expr: expr.clone(),
             view: view.clone(),
@@ -469,6 +472,12 @@ impl Binder<'_> {
         // A table keeps its hidden columns and their positions, because ctid and tableoid are made from them.
         if of.is_over_view {
             item.cols = of.columns.iter().map(col).collect();
+        } else {
+            for (name, at) in &of.columns {
+                if let Some(own) = item.cols.get_mut(*at) {
+                    own.name.clone_from(name);
+                }
+            }
         }
         let before_path = self.path.replace(of.path.clone());
         let before_ctes = std::mem::take(&mut self.cte_scope);
@@ -517,7 +526,9 @@ pub(super) fn allow_check_option(query: &ast::Query) -> Result<()> {
 }
 
 /// The parts of a query that is no more than some columns and rows of one relation; or why it is more.
-fn simple(query: &ast::Query) -> std::result::Result<(&ast::Select, &[Name], Option<&Name>), &'static str> {
+fn simple(
+    query: &ast::Query,
+) -> std::result::Result<(&ast::Select, &[Name], Option<&ast::Alias>), &'static str> {
     if query.with.is_some() {
         return Err("Views containing WITH are not automatically updatable.");
     }
@@ -544,9 +555,7 @@ fn simple(query: &ast::Query) -> std::result::Result<(&ast::Select, &[Name], Opt
         [TableRef::Relation { sample: Some(_), .. }] => {
             Err("Views containing TABLESAMPLE are not automatically updatable.")
         }
-        [TableRef::Relation { name, alias, .. }] if alias.as_ref().is_none_or(|a| a.columns.is_empty()) => {
-            Ok((select, name.as_slice(), alias.as_ref().map(|a| &a.name)))
-        }
+        [TableRef::Relation { name, alias, .. }] => Ok((select, name.as_slice(), alias.as_ref())),
         _ => Err(SINGLE),
     }
 }
