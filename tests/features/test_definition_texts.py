@@ -40,3 +40,14 @@ def test_a_view_with_aliases_of_columns_can_be_written(session):
     assert rows(session, "TABLE t ORDER BY a") == [(2, 20, 9), (3, 100, 9)]
     with pytest.raises(psycopg.errors.WithCheckOptionViolation):
         session.execute("INSERT INTO swapped VALUES (1, -1)")
+
+
+def test_a_label_inside_of_a_row_follows_its_rename(session):
+    session.execute("""CREATE TYPE mood AS ENUM ('sad', 'glad');
+        CREATE TYPE entry AS (note text, feeling mood);
+        CREATE TYPE day AS (morning entry, evening entry);
+        CREATE FUNCTION feeling_of(entry) RETURNS mood RETURN $1.feeling;
+        CREATE FUNCTION usual() RETURNS text RETURN CAST(('sad', 'sad') AS entry)::text;
+        CREATE VIEW v AS SELECT ROW(ROW('sad', 'sad'), ('x', 'glad'))::day::text, feeling_of(ROW('sad', 'sad'))::text""")
+    session.execute("ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'")
+    assert rows(session, "SELECT *, usual() FROM v") == [('("(sad,blue)","(x,glad)")', "blue", "(sad,blue)")]

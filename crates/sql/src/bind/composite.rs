@@ -63,13 +63,15 @@ impl Binder<'_> {
         how: Coercion,
     ) -> Result<Expr> {
         to.check_width(items.len()).map_err(|e| e.at(pos as usize))?;
+        let positions = self.field_positions(pos, items.len());
         let mut fields = Vec::with_capacity(items.len());
         for (at, (item, field)) in items.into_iter().zip(to.fields()).enumerate() {
             let item = self.untyped_field(item);
             let from = item.ty();
             // The caller checks the domains of the whole value.
             let plain = ColumnType { typmod: field.ty.shown_typmod(), ..field.ty };
-            let found = self.try_coerce(item, pos, plain, how)?;
+            let own_pos = positions.as_ref().map_or(pos, |positions| positions[at]);
+            let found = self.try_coerce(item, own_pos, plain, how)?;
             fields.push(found.ok_or_else(|| to.wrong_field(at, from, field.ty.ty).at(pos as usize))?);
         }
         let (row, explicit) = (Box::new(Expr::Row(fields, None)), how == Coercion::Explicit);

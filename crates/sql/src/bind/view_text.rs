@@ -121,6 +121,8 @@ pub(crate) struct Mentions {
     national_strings: BTreeSet<Pos>,
     /// Literals with values of enums.
     labels: Vec<labels::EnumLiteral>,
+    /// The fields of each ROW(…), by its position and by that of its cast.
+    row_fields: BTreeMap<Pos, Vec<Pos>>,
     /// Literals of regclass that name a sequence.
     sequences: Vec<(DescriptorId, Pos)>,
     /// The tables and views that literals of regclass name.

@@ -83,7 +83,10 @@ impl Binder<'_> {
             ExprKind::Subquery(query) => self.scalar_subquery(query, pos),
             ExprKind::ArrayQuery(query) => self.array_subquery(query, pos),
             ExprKind::Array(items) => self.array(items, pos, None),
-            ExprKind::Row(items) => self.row_constructor(items),
+            ExprKind::Row(items) => {
+                self.note_row_fields(e, pos);
+                self.row_constructor(items)
+            }
             ExprKind::Case { operand, whens, otherwise } => {
                 self.case(operand.as_deref(), whens, otherwise.as_deref(), pos)
             }
@@ -318,6 +321,7 @@ impl Binder<'_> {
             }
             return Ok(array);
         }
+        self.note_row_fields(inner, pos);
         let bound = self.expr(inner)?;
         let from = bound.ty();
         // An error in a literal's text has the position of the literal.

@@ -14,7 +14,7 @@ use super::{Edit, Mentions};
 use crate::bind::Binder;
 use crate::bind::definition_literals::fixed_text;
 use crate::deparse::quote_string;
-use crate::parse::ast::{NO_POS, Pos};
+use crate::parse::ast::{self, ExprKind, NO_POS, Pos};
 use crate::parse::lexer::Token;
 
 /// A literal whose type is or contains an enum.
@@ -38,7 +38,7 @@ impl Mentions {
     ) -> Vec<Edit> {
         let edit = |literal: &EnumLiteral| -> Option<Edit> {
             let token = tokens.get(index_at(tokens, literal.pos))?;
-            // A field of ROW(…) is read with the position of the row.
+            // A literal may be read with the position of an expression around it.
             string(text, token).filter(|value| *value == literal.written)?;
             let written = |value: &Datum| fixed_text(value, literal.ty, &TimeZone::utc());
             let renamed = written(&with_label(&literal.value, literal.ty, ty, (old, new)));
@@ -79,6 +79,20 @@ fn add_enums(ty: Type, enums: &mut BTreeSet<DescriptorId>) {
 }
 
 impl Binder<'_> {
+    /// If the expression is ROW(…): it may be converted to a composite type at this position.
+    pub(crate) fn note_row_fields(&mut self, row: &ast::Expr, pos: Pos) {
+        if let ExprKind::Row(fields) = &row.kind
+            && let Some(mentions) = self.noted().filter(|_| pos != NO_POS)
+        {
+            mentions.row_fields.insert(pos, fields.iter().map(|field| field.pos).collect());
+        }
+    }
+
+    /// The positions of the fields of such a row, unless a `*` has changed their number.
+    pub(crate) fn field_positions(&mut self, row: Pos, width: usize) -> Option<Vec<Pos>> {
+        self.noted()?.row_fields.get(&row).filter(|fields| fields.len() == width).cloned()
+    }
+
     /// A quoted literal that has been read.
     pub(crate) fn note_labels(&mut self, literal: &Expr, written: &SmolStr, pos: Pos) {
         let (Some(mentions), Expr::Const(value, ty)) = (self.noted().filter(|_| pos != NO_POS), literal)
