@@ -51,3 +51,14 @@ def test_a_label_inside_of_a_row_follows_its_rename(session):
         CREATE VIEW v AS SELECT ROW(ROW('sad', 'sad'), ('x', 'glad'))::day::text, feeling_of(ROW('sad', 'sad'))::text""")
     session.execute("ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'")
     assert rows(session, "SELECT *, usual() FROM v") == [('("(sad,blue)","(x,glad)")', "blue", "(sad,blue)")]
+
+
+def test_definitions_follow_an_index_into_another_schema(session):
+    session.execute("""CREATE SCHEMA archive;
+        CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE);
+        CREATE VIEW names AS SELECT 't_pkey'::regclass::text AS a, 't_n_key'::regclass::text AS b, count(*) FROM t;
+        CREATE VIEW alone AS SELECT 't_pkey'::regclass::text AS c;
+        CREATE FUNCTION key_name() RETURNS text RETURN 't_pkey'::regclass::text""")
+    session.execute("ALTER TABLE t SET SCHEMA archive; CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE)")
+    key = "archive.t_pkey"
+    assert rows(session, "SELECT *, key_name() FROM names, alone") == [(key, "archive.t_n_key", 0, key, key)]

@@ -177,7 +177,8 @@ impl Ddl<'_> {
             return self.put_table(new).map(drop);
         }
         let index = old.indexes.iter().find(|index| index.constraint && index.name == name);
-        let views = index.map(|index| self.rename_index_in_views(old.id, index, new_name)).transpose()?;
+        let views =
+            index.map(|index| self.rename_index_in_views(old.id, index, None, new_name)).transpose()?;
         let checks = new.checks.iter_mut().map(|c| &mut c.name);
         let keys = new.foreign_keys.iter_mut().map(|k| &mut k.name);
         let indexes = new.indexes.iter_mut().filter(|i| i.constraint).map(|i| &mut i.name);
@@ -213,6 +214,7 @@ impl Ddl<'_> {
                     for name in [&new.name].into_iter().chain(new.indexes.iter().map(|index| &index.name)) {
                         self.check_relation_moves(*schema, name)?;
                     }
+                    self.move_indexes_in_views(old, *schema)?;
                 }
                 new.schema = *schema;
             }

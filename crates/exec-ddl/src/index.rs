@@ -142,7 +142,7 @@ impl Ddl<'_> {
         let mut table = (*self.table(table)?).clone();
         self.is_taken(table.schema, new_name, false)?;
         let Some(found) = table.indexes.iter_mut().find(|i| i.id == index) else { return Ok(()) };
-        let views = self.rename_index_in_views(table.id, found, new_name)?;
+        let views = self.rename_index_in_views(table.id, found, None, new_name)?;
         found.name = new_name.to_owned();
         self.put_table(table)?;
         self.put_views(views)

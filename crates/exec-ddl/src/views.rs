@@ -182,9 +182,10 @@ impl Ddl<'_> {
         &self,
         table: DescriptorId,
         index: &IndexDescriptor,
+        schema: Option<&str>,
         name: &str,
     ) -> Result<RenamedViews> {
-        let change = Renaming::Index { table, oid: index.oid, old: &index.name, name };
+        let change = Renaming::Index { table, oid: index.oid, old: &index.name, schema, name };
         let search = self.search_for(change);
         let is_changed =
             |text: &sql::ViewText<'_>| text.renamed(&[change]).is_ok_and(|new| new != text.text());
@@ -193,6 +194,20 @@ impl Ddl<'_> {
         let views = views.map(|view| view.id).collect();
         drop(search);
         self.rename_in_views(views, change)
+    }
+
+    /// Before a table moves: gives its indexes the new schema in all literals. These find nothing until it has moved.
+    pub(super) fn move_indexes_in_views(
+        &mut self,
+        table: &TableDescriptor,
+        schema: DescriptorId,
+    ) -> Result<()> {
+        let schema = self.catalog().schema_by_id(schema).map(|schema| schema.name.clone());
+        for index in table.indexes.iter().filter(|index| !index.name.is_empty()) {
+            let views = self.rename_index_in_views(table.id, index, schema.as_deref(), &index.name)?;
+            self.put_views(views)?;
+        }
+        Ok(())
     }
 
     /// Writes the new queries, after the name has changed. Returns 0A000 if one of them cannot be bound any more.

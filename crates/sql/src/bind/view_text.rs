@@ -73,6 +73,8 @@ pub enum Renaming<'a> {
         oid: DescriptorId,
         /// Its name.
         old: &'a str,
+        /// The name of its new schema, if it moves.
+        schema: Option<&'a str>,
         /// Its new name.
         name: &'a str,
     },
@@ -327,11 +329,11 @@ impl Mentions {
                     exact = self.exact_calls(text, &tokens, &|it| is_it(it) || has_name(it), &|_| None).0;
                 }
             }
-            Renaming::Index { oid, name, .. } => {
+            Renaming::Index { oid, schema, name, .. } => {
                 for (_, pos) in self.arbiters.iter().filter(|(own, _)| *own == oid) {
                     out.push((*pos as usize..at(*pos)?.end as usize, quote_identifier(name)));
                 }
-                out.extend(self.renamed_index_edits(text, &tokens, oid, name));
+                out.extend(self.renamed_index_edits(text, &tokens, oid, schema, name));
             }
             Renaming::Home { id, schema } => out.extend(self.home_edits(text, &tokens, id, schema)),
             Renaming::Schema { old, name } => {

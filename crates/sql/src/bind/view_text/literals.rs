@@ -86,12 +86,16 @@ impl Mentions {
         text: &str,
         tokens: &[Token],
         oid: DescriptorId,
+        new_schema: Option<&str>,
         new: &str,
     ) -> Vec<Edit> {
         let edit = |token: &Token| {
             let (_, name) = self.literal_indexes.get(&token.pos).filter(|(own, _)| *own == oid)?;
             let schema = name_parts(name).into_iter().next().filter(|_| string(text, token).is_some())?;
-            Some((token.pos as usize..token.end as usize, quote_string(&qualified(&schema, new))))
+            Some((
+                token.pos as usize..token.end as usize,
+                quote_string(&qualified(new_schema.unwrap_or(&schema), new)),
+            ))
         };
         tokens.iter().filter_map(edit).collect()
     }
