@@ -143,6 +143,11 @@ impl Rights {
         self.present.object(id).or_else(|| self.read.object(id))
     }
 
+    /// Whether the owner of an object has the privileges of a role. Then its code gains nothing if it runs as that role.
+    pub fn owner_has_role(&self, object: DescriptorId, role: DescriptorId) -> bool {
+        self.object(object).is_some_and(|object| self.of(object.owner).has_role(role))
+    }
+
     fn deciding(&self, id: DescriptorId) -> &Snapshot {
         let was_dropped = self.present.get(id).is_none() && self.read.get(id).is_some();
         if was_dropped { &self.read } else { &self.present }

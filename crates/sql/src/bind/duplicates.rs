@@ -40,8 +40,7 @@ pub fn extension_with_auxiliary(object: &AuxiliaryDescriptor) -> Option<&'static
 pub fn check_duplicate_call(routine: &RoutineDescriptor, catalog: &dyn CatalogView) -> Result<()> {
     let Some(extension) = duplicated_extension(routine, catalog) else { return Ok(()) };
     let Some(rights) = catalog.rights() else { return Ok(()) };
-    let owner = rights.object(routine.id).map(|object| rights.of(object.owner));
-    if owner.is_some_and(|owner| owner.has_role(rights.user.role.id)) {
+    if rights.owner_has_role(routine.id, rights.user.role.id) {
         return Ok(());
     }
     let message = format!(

@@ -84,10 +84,9 @@ impl Binder<'_> {
             return Ok(!routines.is_empty());
         };
         let is_trusted = |routine: &catalog::RoutineDescriptor| {
-            let owner = rights.object(routine.id).map(|object| rights.of(object.owner));
             let mut roles =
                 rights.object(routine.database).map(|it| it.owner).into_iter().chain([rights.user.role.id]);
-            owner.is_some_and(|owner| roles.any(|role| owner.has_role(role)))
+            roles.any(|role| rights.owner_has_role(routine.id, role))
         };
         Ok(!routines.is_empty() && routines.iter().all(|routine| is_trusted(routine)))
     }
