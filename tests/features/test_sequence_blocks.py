@@ -100,3 +100,18 @@ def test_a_call_and_a_change_of_options_wait_for_each_other(database, change):
             with pytest.raises(psycopg.errors.LockNotAvailable):
                 calling.execute(call)
         assert calling.execute(call).fetchone() == (12,)
+
+
+@pytest.mark.parametrize("change", [
+    "DROP TABLE t",
+    "ALTER SEQUENCE t_id_seq AS bigint; ALTER SEQUENCE t_id_seq RENAME TO ids",
+], ids=["owner dropped", "second change"])
+def test_ddl_waits_for_the_transactions_that_use_its_sequence(database, change):
+    """A sequence that the transaction had changed or dropped passed for a new one, which needs no lock."""
+    with psycopg.connect(database, autocommit=True) as changing, psycopg.connect(database, autocommit=True) as calling:
+        changing.execute("CREATE TABLE t (id serial); SET lock_timeout = '50ms'")
+        with calling.transaction():
+            calling.execute("SELECT nextval('t_id_seq')")
+            with pytest.raises(psycopg.errors.LockNotAvailable):
+                changing.execute(change)
+        changing.execute(change)

@@ -336,10 +336,12 @@ impl Ddl<'_> {
             }
             _ => {
                 let old = before.sequence_by_id(id).filter(|old| old.database == database)?;
+                // Changes of options lock for themselves. The writers beside an online ALTER TABLE need values.
                 match after.sequence_by_id(id) {
-                    None => Some((id, AccessExclusive)),
+                    None => matches!(statement, Statement::Drop(_)).then_some((id, AccessExclusive)),
                     Some(new) => {
-                        (!Arc::ptr_eq(old, new) && !is_locked(id)).then_some((id, ShareRowExclusive))
+                        let is_changed = (old.schema, &old.owner) != (new.schema, &new.owner);
+                        (is_changed && !is_locked(id)).then_some((id, ShareRowExclusive))
                     }
                 }
             }

@@ -147,7 +147,7 @@ impl Ddl<'_> {
             require_within_bounds(&next, last)?;
             return self.restart_sequence(next, last).await;
         }
-        // ALTER TABLE does not name its sequence, and the named locks leave out one that the transaction has changed.
+        // ALTER TABLE does not name its sequence.
         // A new type alone may belong to an online change of its column, whose writers need values.
         if *options != (SequenceOptions { ty: options.ty, ..SequenceOptions::default() }) {
             let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut self.tx };

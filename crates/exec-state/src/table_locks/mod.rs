@@ -81,7 +81,12 @@ impl Locker<'_> {
         }
         self.tx.before_wait().await?;
         let (session, committed) = (&self.shared.table_locks, self.node.catalog.latest());
-        let is_new = |id| self.tx.has_changed(id) && committed.table_by_id(id).is_none();
+        let temporary = self.shared.temporary();
+        let is_new = |id| {
+            self.tx.has_changed(id)
+                && committed.table_by_id(id).is_none()
+                && committed.sequence_by_id(id).is_none_or(|it| Some(it.schema) == temporary)
+        };
         let wanted = locks.iter().filter(|(id, _)| is_shared(&self.tx.catalog, *id) && !is_new(*id));
         let locks: Vec<(u32, Mode)> = wanted.map(|(id, mode)| (id.0, *mode)).collect();
         let had_all = locks.iter().all(|(table, mode)| session.holds(*table, *mode));
