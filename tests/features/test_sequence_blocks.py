@@ -115,3 +115,23 @@ def test_ddl_waits_for_the_transactions_that_use_its_sequence(database, change):
             with pytest.raises(psycopg.errors.LockNotAvailable):
                 changing.execute(change)
         changing.execute(change)
+
+
+@pytest.mark.long
+def test_sq9_a_cancelled_setval_that_has_stored_its_value_voids_the_blocks(cluster):
+    nodes = with_blocks(cluster, delay_ms=25)
+    with nodes[0].connect() as setting, nodes[2].connect() as calling:
+        # No block runs out during the test.
+        setting.execute("ALTER SEQUENCE s CACHE 100000")
+        # The timeouts end the calls in each of their steps.
+        for timeout_ms in range(20, 300, 40):
+            goal = timeout_ms * 1_000_000
+            value(calling)
+            setting.execute(f"SET statement_timeout = {timeout_ms}")
+            try:
+                setting.execute(f"SELECT setval('s', {goal})")
+            except psycopg.errors.QueryCanceled:
+                pass
+            setting.execute("RESET statement_timeout")
+            if value(setting, "SELECT last_value FROM s") >= goal:
+                eventually(lambda goal=goal: value(calling) > goal)

@@ -14,6 +14,7 @@ mod client;
 mod messages;
 mod record;
 mod server;
+mod setval;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +35,7 @@ use self::client::Client;
 pub use self::messages::{NoReply, Reply, Request, SequencePeers};
 use self::record::Record;
 pub use self::record::{Block, Definition, SequenceState, decode, encode};
+pub(crate) use self::setval::set_everywhere;
 use crate::error::from_txn;
 use crate::node::Node;
 use crate::planted::{self, Bug};

@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 
 use super::{AsyncOperation, StatementSession};
 use crate::api::Severity;
-use crate::sequence::SequenceState;
+use crate::sequence::{SequenceState, set_everywhere};
 
 impl StatementSession {
     /// Executes the operation that an expression waits for.
@@ -27,10 +27,12 @@ impl StatementSession {
             AsyncOperation::Set(id, last, called) => {
                 let sequence = self.present_sequence(id).await?;
                 self.taken_values.lock().retain(|(of, _)| *of != sequence.counter);
-                self.node.sequences.set(sequence.counter, SequenceState { last, called }).await?;
+                let state = SequenceState { last, called };
                 // No other node has values of the session's temporary sequences.
-                if Some(sequence.schema) != self.shared.temporary() {
-                    self.node.forget_sequence_elsewhere(sequence.counter).await?;
+                if Some(sequence.schema) == self.shared.temporary() {
+                    self.node.sequences.set(sequence.counter, state).await?;
+                } else {
+                    set_everywhere(&self.node, sequence.counter, state).await?;
                 }
                 self.recorded.note_set(self.setval_key(self.seen_sequence(id)?), last, called);
                 Ok(())
