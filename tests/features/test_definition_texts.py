@@ -62,3 +62,21 @@ def test_definitions_follow_an_index_into_another_schema(session):
     session.execute("ALTER TABLE t SET SCHEMA archive; CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE)")
     key = "archive.t_pkey"
     assert rows(session, "SELECT *, key_name() FROM names, alone") == [(key, "archive.t_n_key", 0, key, key)]
+
+
+@pytest.mark.parametrize("compatibility, quote", [("holdfast", ""), ("postgresql-18", '"')])
+def test_names_are_quoted_as_by_the_reported_version(session, compatibility, quote):
+    session.execute(f"SET compatibility = '{compatibility}'")
+    session.execute("""CREATE TABLE json_table (system_user text CHECK (system_user <> ''), doc json);
+        CREATE INDEX quoted ON json_table (quote_ident(system_user));
+        INSERT INTO json_table VALUES ('merge_action');
+        CREATE VIEW v AS SELECT system_user AS who, json_scalar(1) AS one""")
+    table, column, word = (f"{quote}{name}{quote}" for name in ["json_table", "system_user", "merge_action"])
+    names = """SELECT tableoid::regclass::text, quote_ident(system_user), format('%I', system_user), pg_typeof(doc)::text
+        FROM json_table WHERE quote_ident(system_user) = quote_ident('merge_action')"""
+    assert rows(session, names) == [(table, word, word, "json")]
+    check = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'json_table'::regclass"
+    assert rows(session, check) == [(f"CHECK (({column} <> ''::text))",)]
+    index = f"CREATE INDEX quoted ON public.{table} USING btree (quote_ident({column}))"
+    assert rows(session, "SELECT indexdef FROM pg_indexes WHERE indexname = 'quoted'") == [(index,)]
+    assert rows(session, "SELECT pg_get_viewdef('v')") == [(" SELECT SYSTEM_USER AS who,\n    json_scalar(1) AS one;",)]

@@ -102,7 +102,7 @@ impl Operator for VirtualScan<'_> {
                 let bytes: u64 = report.history.iter().map(|(_, record)| record.memory_bytes()).sum();
                 self.memory = Some(cx.state.memory.reserve(bytes).map_err(out_of_memory)?);
             }
-            let batch = (table.rows)(&VirtualContext {
+            let batch = table.compute(&VirtualContext {
                 catalog,
                 user: &session.user,
                 report: &report,

@@ -23,6 +23,7 @@ pub mod inverted;
 pub mod join;
 mod kernels;
 pub mod key_bound;
+pub mod keywords;
 pub mod operand;
 pub mod program;
 pub mod recent;

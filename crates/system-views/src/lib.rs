@@ -124,6 +124,13 @@ pub struct VirtualTable {
 }
 
 impl VirtualTable {
+    /// Computes its rows, with the key words of the session's version.
+    pub fn compute(&self, ctx: &VirtualContext<'_>) -> Result<Batch> {
+        sql_eval::keywords::scope(catalog::CatalogView::compatibility(ctx.catalog).is_18(), || {
+            (self.rows)(ctx)
+        })
+    }
+
     /// Adds the missing columns to rows that another crate has made.
     pub fn complete(&self, partial: &Batch) -> Batch {
         let mut rows = rows::Rows::new(self.table);

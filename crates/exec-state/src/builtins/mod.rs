@@ -87,7 +87,7 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         Some(Builtin::Catalog(function)) => {
             session.note_catalog_query(|| CatalogQuery::Call(function, args.to_vec()));
             let StatementSession { catalog, rights, user, .. } = session;
-            (function.body)(&CatalogCall { name, args, catalog, rights, user, session })
+            function.call(&CatalogCall { name, args, catalog, rights, user, session })
         }
         None => Err(unsupported(name)),
     }

@@ -50,7 +50,7 @@ fn rows_of(call: &Call<'_>, view: &SystemTable) -> Result<Datum> {
     let position = |name: &str| view.columns.iter().position(|column| column.0 == name);
     let columns: Vec<usize> = function.columns.iter().filter_map(|column| position(column.0)).collect();
     let types: Vec<Type> = columns.iter().map(|at| view.columns[*at].1.ty).collect();
-    let rows = (table.rows)(&VirtualContext {
+    let rows = table.compute(&VirtualContext {
         catalog: &session.catalog,
         user: &session.user,
         report: &Default::default(),

@@ -81,12 +81,12 @@ impl CatalogQuery {
         match self {
             CatalogQuery::Call(function, args) => {
                 let call = CatalogCall { name: function.name, args, catalog, rights, user, session };
-                datum::codec::put_datum(&mut out, &(function.body)(&call).ok()?);
+                datum::codec::put_datum(&mut out, &function.call(&call).ok()?);
             }
             CatalogQuery::Scan { table, keys, conditions, used } => {
                 let (report, objects) = (&ClusterReport::default(), &keys.select(catalog));
                 let rows =
-                    (table.rows)(&VirtualContext { catalog, user, report, keys, objects, session }).ok()?;
+                    table.compute(&VirtualContext { catalog, user, report, keys, objects, session }).ok()?;
                 for row in rows.rows() {
                     let rejects = |condition: &Expr| {
                         condition.eval(row, &EvalContext::none()).is_ok_and(|it| it.as_bool() != Some(true))

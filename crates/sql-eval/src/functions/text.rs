@@ -377,7 +377,7 @@ pub fn quote_identifier(s: &str) -> String {
         .bytes()
         .enumerate()
         .all(|(i, b)| b.is_ascii_lowercase() || b == b'_' || (i > 0 && b.is_ascii_digit()));
-    if plain && !s.is_empty() && KEYWORDS.binary_search(&s).is_err() {
+    if plain && !s.is_empty() && KEYWORDS.binary_search(&s).is_err() && !crate::keywords::is_added(s) {
         return s.to_string();
     }
     format!("\"{}\"", s.replace('"', "\"\""))

@@ -61,6 +61,20 @@ impl Binder<'_> {
         Expr::Cast { expr: Box::new(call), to: Type::Builtin(Builtin::Inet).into(), explicit: true }
     }
 
+    /// Lets `quote_ident` and `format` know the key words of this version. An index or a check must not depend on the
+    /// session, and so neither must a routine, which it may call.
+    pub(super) fn with_keywords(&self, mut call: Expr) -> Expr {
+        if let Expr::Call { function, .. } = &mut call
+            && self.compatibility().is_18()
+            && self.routine.variables.is_none()
+            && !self.is_stored_expression()
+            && !self.is_deparsed()
+        {
+            *function = sql_eval::keywords::of_version_18(function);
+        }
+        call
+    }
+
     /// `pg_get_sequence_data` in FROM. pg_dump calls it for all sequences, so it is NULL for one that may not be read.
     pub(super) fn sequence_data(&mut self, call: &Expr, pos: Pos) -> Result<Option<Expr>> {
         let Expr::Call { function, args, .. } = call else { return Ok(None) };

@@ -51,7 +51,11 @@ impl Binder<'_> {
         if matches!(node, Expr::Cast { .. }) && sql_eval::recent::is_node(&node) {
             self.note_recent("casts between integers and bytea");
         }
-        if self.semantics == Semantics::Legacy { legacy::of_node(node) } else { self.with_address_type(node) }
+        if self.semantics == Semantics::Legacy {
+            legacy::of_node(node)
+        } else {
+            self.with_keywords(self.with_address_type(node))
+        }
     }
 
     /// The meaning in which a routine runs when the text calls it.

@@ -159,6 +159,8 @@ pub(crate) struct Mentions {
     function_columns: BTreeMap<Pos, String>,
     /// Calls without a schema of built-in functions that a user's later routine would replace.
     recent_calls: BTreeSet<Pos>,
+    /// SYSTEM_USER, which the parser takes for a column.
+    system_users: BTreeSet<Pos>,
     /// Calls, by the last parts of their names.
     calls: BTreeMap<Pos, CallSite>,
     /// Those of them whose names are also those of items in FROM.
@@ -561,6 +563,9 @@ impl<'t> ViewText<'t> {
         edits.extend(mentions.object_edits(text, &tokens, name));
         edits.extend(mentions.name_edits(text, &tokens, name));
         edits.extend(mentions.value_edits(text, &tokens, Some(zone)));
+        for token in tokens.iter().filter(|token| mentions.system_users.contains(&token.pos)) {
+            edits.push((token.pos as usize..token.end as usize, "pg_catalog.system_user()".to_owned()));
+        }
         let all = 0..self.text.len();
         let named = splice(self.text, all.clone(), [edits.clone(), last.clone()].concat());
         edits.extend(self.column_edits(&tokens, &cast, name));
@@ -814,6 +819,12 @@ impl Binder<'_> {
     pub(super) fn note_recent_call(&mut self, pos: Pos) {
         if let Some(mentions) = self.noted().filter(|_| pos != NO_POS) {
             mentions.recent_calls.insert(pos);
+        }
+    }
+
+    pub(super) fn note_system_user(&mut self, pos: Pos) {
+        if let Some(mentions) = self.noted() {
+            mentions.system_users.insert(pos);
         }
     }
 

@@ -693,6 +693,8 @@ impl<'a> Printer<'a> {
                 self.push("pg_catalog.");
                 self.name(name);
             }
+            // In quotes, `json_scalar(1)` would be the call of a function that PostgreSQL does not have.
+            (None, [name]) => sql_eval::keywords::scope(false, || self.name(name)),
             (None, name) => self.qname(name),
         }
         let variadic = call.variadic || routine.is_some_and(|(_, variadic)| variadic);

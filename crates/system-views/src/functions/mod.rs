@@ -40,7 +40,16 @@ pub struct CatalogFunction {
     /// The name under which expressions call it.
     pub name: &'static str,
     /// Its code.
-    pub body: Body,
+    body: Body,
+}
+
+impl CatalogFunction {
+    /// Runs its code, with the key words of the session's version.
+    pub fn call(&self, call: &CatalogCall<'_>) -> Result<Datum> {
+        sql_eval::keywords::scope(catalog::CatalogView::compatibility(call.catalog).is_18(), || {
+            (self.body)(call)
+        })
+    }
 }
 
 type Body = fn(&CatalogCall<'_>) -> Result<Datum>;

@@ -141,6 +141,7 @@ impl Binder<'_> {
             (Err(missing), [only])
                 if only.text == "system_user" && missing.code() == sqlstate::UNDEFINED_COLUMN =>
             {
+                self.note_system_user(only.pos);
                 return self.function_by_name("system_user", Vec::new(), pos);
             }
             (Err(error), _) => return self.xmin_or(name, pos, error),
