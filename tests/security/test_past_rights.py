@@ -24,6 +24,22 @@ DETACHED = "ALTER TABLE p DETACH PARTITION p1"
 PARENT = "SELECT v FROM p"
 INHERITED = f"{READS}; CREATE TABLE c () INHERITS (t); INSERT INTO c VALUES (3, 'three')"
 BOTH = ["one", "two"]
+MEMBERS = "CREATE TABLE members (name text, id int); INSERT INTO members VALUES ('$me', 1)"
+REMOVED = "DELETE FROM members"
+MY_IDS = "SELECT id FROM $app.members WHERE name = session_user"
+THROUGH_VIEW = "SELECT v FROM w"
+
+
+def view_where(condition):
+    return f"{VIEW} WHERE {condition}; GRANT SELECT ON w TO $me"
+
+
+def policy_calls(body):
+    """The body can call `ids()`, which looks the user up."""
+    return f"""{SECURED}; {MEMBERS}; GRANT SELECT ON members TO $me;
+        CREATE FUNCTION g(n int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN {body}; END'; CREATE POLICY p ON t USING (g(id));
+        CREATE FUNCTION ids() RETURNS SETOF int LANGUAGE sql AS '{MY_IDS}'"""
+
 
 # What held at the time of the read, what has changed since, the query, and its values or its SQLSTATE.
 CASES = {
@@ -59,6 +75,24 @@ CASES = {
     "own parent": (f"{PARTITIONED}; ALTER TABLE p OWNER TO $me", "DROP TABLE p1", PARENT, BOTH),
     "former child": (INHERITED, "ALTER TABLE c NO INHERIT t", ROWS, "42501"),
     "only the parent": (INHERITED, "ALTER TABLE c NO INHERIT t", "SELECT v FROM ONLY t", BOTH),
+    "policy that reads dynamically": (policy_calls("EXECUTE ''SELECT id FR'' || ''OM $app.members'' INTO n; RETURN n = 1"), REMOVED, ROWS, "0A000"),
+    "policy with a later helper": (policy_calls("RETURN n IN (SELECT $app.ids())"), REMOVED, ROWS, "0A000"),
+    "policy with a handler": (policy_calls("RETURN n IN (SELECT $app.ids()); EXCEPTION WHEN others THEN RETURN true"), REMOVED, ROWS, "0A000"),
+    "policy without tables": (policy_calls("RETURN n IS NOT DISTINCT FROM 1"), "", ROWS, ["one"]),
+    "view of members": (f"{MEMBERS}; {view_where('id IN (SELECT id FROM members WHERE name = current_user)')}", REMOVED, THROUGH_VIEW, "0A000"),
+    "view of a view of members": (f"{MEMBERS}; CREATE VIEW mine AS {MY_IDS}; {view_where('id IN (TABLE mine)')}", REMOVED, THROUGH_VIEW, "0A000"),
+    "view with a lookup function": (f"{MEMBERS}; CREATE FUNCTION ids() RETURNS SETOF int LANGUAGE sql SECURITY DEFINER AS '{MY_IDS}'; "
+                                    + view_where("id IN (SELECT ids())"), REMOVED, THROUGH_VIEW, "0A000"),
+    "view with an inlined user": (f"{MEMBERS}; CREATE FUNCTION me() RETURNS name STABLE RETURN current_user; "
+                                  + view_where("id IN (SELECT id FROM members WHERE name = me())"), REMOVED, THROUGH_VIEW, "0A000"),
+    "view of own rows": (view_where("id = 1 AND current_user = '$me'"), "", THROUGH_VIEW, ["one"]),
+    "view of two tables": (f"{MEMBERS}; {view_where('id IN (SELECT id FROM members)')}", "", THROUGH_VIEW, ["one"]),
+    "own view of members": (f"{MEMBERS}; GRANT SELECT ON t, members TO $me; {view_where(f'id IN ({MY_IDS})')}; ALTER VIEW w OWNER TO $me",
+                            REMOVED, THROUGH_VIEW, ["one"]),
+    "definer of members": (f"""{MEMBERS}; CREATE FUNCTION f() RETURNS SETOF text LANGUAGE plpgsql SECURITY DEFINER AS '
+        DECLARE me text := session_user;
+        BEGIN RETURN QUERY SELECT v FROM $app.t JOIN $app.members USING (id) WHERE name = me; END'""", REMOVED, "SELECT * FROM f()", "0A000"),
+    "definer beside the user": (DEFINER, "", "SELECT f() FROM (VALUES (session_user)) one", ["one"]),
     "view": (f"{VIEW}; GRANT SELECT ON w TO $me", "", "SELECT v FROM w", BOTH),
     "granted view": (VIEW, "GRANT SELECT ON w TO $me", "SELECT v FROM w", "42501"),
     "own view": ("SET ROLE $me; CREATE VIEW w AS SELECT v FROM t; RESET ROLE", READS, "SELECT v FROM w", "42501"),

@@ -73,6 +73,7 @@ pub use crate::bind::table::{
     DOMAIN_VALUE, bind_column_default, bind_default, bind_domain_expr, bind_index, bind_new_table_expr,
     bind_table_expr,
 };
+pub use crate::bind::past_lookups::{Lookups, PastUses};
 pub use crate::bind::table_oid::is_table_oid;
 pub use crate::bind::trigger::{BUILT_IN_TRIGGERS, bind_generated, bind_when, when_text};
 pub use crate::bind::type_of_text;

@@ -186,17 +186,6 @@ impl Rights {
         self.past.is_some() && reached_from(&self.read, id).into_iter().any(|id| self.has_changed(id))
     }
 
-    /// Whether a function may read a table or a view, as far as the words of its body tell.
-    pub fn may_read_tables(&self, routine: DescriptorId) -> bool {
-        let has_query = |body: &str| {
-            let mut words = body.split(|c: char| !c.is_ascii_alphabetic());
-            words.any(|word| word.eq_ignore_ascii_case("from") || word.eq_ignore_ascii_case("table"))
-        };
-        let reached = reached_from(&self.read, routine);
-        reached.iter().any(|id| self.read.table_by_id(*id).is_some())
-            && reached.iter().filter_map(|id| self.read.routine_by_id(*id)).any(|it| has_query(&it.body))
-    }
-
     /// The error for a missing privilege.
     pub fn denied(&self, object: &Object<'_>) -> Error {
         match self.past {

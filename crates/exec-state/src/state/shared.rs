@@ -182,6 +182,8 @@ pub struct RoutineState {
     pub event: parking_lot::Mutex<Option<Arc<super::firing_event::FiringEvent>>>,
     /// The transaction of the login triggers is running.
     pub is_logging_in: std::sync::atomic::AtomicBool,
+    /// Those of the last statement that has read the past, and of the cursors that were open then.
+    pub past_lookups: parking_lot::Mutex<sql::Lookups>,
 }
 
 /// The nested scopes in which a session acts as another role, or is restricted.

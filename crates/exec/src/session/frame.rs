@@ -121,6 +121,10 @@ impl PlannedStatement {
         {
             return None;
         }
+        // Only a statement is checked for these.
+        if self.bound.past.as_ref().is_some_and(|past| !past.is_empty()) {
+            return None;
+        }
         let exprs = match &query.root.kind {
             PlanKind::Values(rows) if rows.len() == 1 => rows.first()?,
             PlanKind::Project { input, exprs } => match &input.kind {
@@ -166,6 +170,7 @@ impl<'a> Frame<'a> {
         let (caller, savepoints) = (Some(tx.txn.mark_statement()), tx.savepoints.len());
         let nesting = Nesting {
             depth: session.nesting.depth + 1,
+            routine: session.nesting.routine.filter(|_| routine.id.0 == 0).or(Some(routine.id)),
             standard_body: routine.has_standard_body.then(|| routine.clone()),
             tables: call.trigger.map(|trigger| trigger.tables.clone()).unwrap_or_default(),
             may_commit: session.nesting.may_commit && saved.is_none(),
@@ -590,6 +595,7 @@ impl<'a> Frame<'a> {
     pub fn may_catch(&self, error: &Error) -> bool {
         self.session.tx.is_some()
             && !is_retryable(error)
+            && !sql::Lookups::is_refusal(error)
             && (error.code() != sqlstate::STATEMENT_COMPLETION_UNKNOWN || error.fields().is_raised)
             && self.session.shared.cancel.check().is_ok()
     }

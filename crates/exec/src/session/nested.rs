@@ -21,6 +21,8 @@ use super::{Block, Session};
 pub(super) struct Nesting {
     /// The number of routines under way, in all sessions of the client.
     pub depth: u32,
+    /// The routine. A DO block counts as a part of the routine that runs it, if there is one.
+    pub routine: Option<catalog::DescriptorId>,
     /// The transition tables of a trigger function.
     pub tables: Vec<TransitionTable>,
     /// The routine, if it has a standard body.

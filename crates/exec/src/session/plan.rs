@@ -240,8 +240,8 @@ impl Session {
         {
             query.depends_on.extend(privileges::role_reads(&session.rights));
         }
-        let inferred_params = uses.inferred_params;
-        Ok((statement, Bound { denied, objects, bytes, inferred_params, ..Bound::empty(versions) }))
+        let (inferred_params, past) = (uses.inferred_params, uses.past);
+        Ok((statement, Bound { denied, past, objects, bytes, inferred_params, ..Bound::empty(versions) }))
     }
 
     /// Returns 55000 if a node of the cluster may not know what a statement uses or stores.

@@ -173,6 +173,8 @@ pub(super) struct Bound {
     pub fields: Option<Arc<Vec<Field>>>,
     /// The privilege or the replica identity that is missing. As in PostgreSQL, a statement can be prepared without it.
     pub denied: Option<Error>,
+    /// If it reads the past: see [`sql::Lookups`].
+    pub past: Option<Box<sql::PastUses>>,
     /// What it uses, for the audit log.
     pub objects: Objects,
     /// The same query without operators, if that is possible. It is made when the query first runs.
@@ -198,6 +200,7 @@ impl Bound {
             inferred_params: Vec::new(),
             fields: None,
             denied: None,
+            past: None,
             objects: Objects::default(),
             program: OnceLock::new(),
             weak_locks: OnceLock::new(),

@@ -6,6 +6,9 @@ use datum::Result;
 use exec_state::error::denied;
 use sql::{Statement, Uses};
 
+use super::Session;
+use super::portal::{Bound, Portal, Progress};
+
 /// Returns 42501 if the current user may not run a statement.
 pub(super) fn check(statement: &Statement, uses: &Uses, rights: &Rights) -> Result<()> {
     let user = &rights.user;
@@ -39,4 +42,26 @@ pub(super) fn check(statement: &Statement, uses: &Uses, rights: &Rights) -> Resu
 pub(super) fn role_reads(rights: &Rights) -> Vec<(DescriptorId, u64)> {
     let is_checked = rights.enforced && rights.user.role.id != system::ROOT;
     rights.user.roles.iter().filter(|_| is_checked).map(|role| (*role, 0)).collect()
+}
+
+impl Session {
+    /// Before a statement runs, also in a routine: returns 0A000 if rows of the past could decide about the client's rights.
+    pub(super) fn check_past_lookups(&self, bound: &Bound) -> Result<()> {
+        if bound.past.is_none() && self.tx.as_ref().is_none_or(|tx| !tx.is_as_of()) {
+            return Ok(());
+        }
+        // The routines of an open cursor run at a later fetch.
+        let may_go_on = |portal: &Portal| matches!(&portal.progress, Progress::Open(rows) if rows.is_running());
+        let mut known = self.shared.routines.past_lookups.lock();
+        let mut lookups = match self.nesting.depth > 0 || self.portals.values().any(may_go_on) {
+            true => known.clone(),
+            false => sql::Lookups::default(),
+        };
+        if let Some(uses) = &bound.past {
+            lookups.add(uses, self.nesting.routine);
+        }
+        lookups.check()?;
+        *known = lookups;
+        Ok(())
+    }
 }

@@ -390,6 +390,7 @@ impl Session {
         portal.plan.clone_from(&bound.query);
         self.check_writable(kind, &bound)?;
         bound.check_privileges()?;
+        self.check_past_lookups(&bound)?;
         self.lock_weakly_to_run(&bound).await?;
         if portal.sees.is_some()
             && let Some(tx) = self.tx.as_mut().filter(|tx| portal.savepoints < tx.savepoints.len())

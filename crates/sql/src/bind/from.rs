@@ -266,6 +266,7 @@ impl Binder<'_> {
         let before_lateral = std::mem::replace(&mut self.lateral, false);
         let owner = self.owner_inside(table);
         let before_owner = std::mem::replace(&mut self.policies.view_owner, owner);
+        let first_cte = self.ctes.len();
         self.views.depth += 1;
         self.views.levels += levels;
         // This level hides all outer levels.
@@ -282,6 +283,9 @@ impl Binder<'_> {
         self.path = before_path;
         self.views.compatibility = before_version;
         let mut rel = bound.map_err(without_position)?;
+        if let Some(owner) = owner {
+            self.note_past_view(&rel, first_cte, owner);
+        }
         if table.is_on(SECURITY_BARRIER) {
             rel = Rel::Barrier { input: Box::new(rel) };
         }

@@ -167,7 +167,10 @@ impl Binder<'_> {
         };
         let is_faithful =
             !(inner.writes || (inner.has_own_collations() && args.iter().any(may_have_collation)));
-        let converted = bound.ok().filter(|_| is_faithful).and_then(|rel| convert(&mut inner, rel));
+        let converted = bound.ok().filter(|_| is_faithful).and_then(|rel| {
+            inner.note_past_uses(&rel, known.1);
+            convert(&mut inner, rel)
+        });
         (self.cols, self.ctes) = (std::mem::take(&mut inner.cols), std::mem::take(&mut inner.ctes));
         if converted.is_none() {
             self.cols.truncate(known.0);
@@ -175,6 +178,7 @@ impl Binder<'_> {
             return None;
         }
         (self.next_work, self.names_collation) = (inner.next_work, inner.names_collation);
+        self.note_inlined(function.id, &mut inner);
         for needed in inner.depends {
             if !self.depends.iter().any(|(id, _)| *id == needed.0) {
                 self.depends.push(needed);

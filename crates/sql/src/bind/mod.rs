@@ -48,6 +48,7 @@ mod mistakes;
 mod named_arguments;
 pub(crate) mod nested;
 mod padding;
+pub(crate) mod past_lookups;
 pub(crate) mod plan_pins;
 mod polymorphic_domains;
 mod populate;

@@ -221,6 +221,7 @@ impl Binder<'_> {
         let (routine, columns) = (applied.routine.clone(), applied.columns.clone());
         let mut args = applied.arguments();
         self.collate_call(&mut args)?;
+        self.note_past_arguments(&args);
         Ok(Call { routine, args, columns, params })
     }
 

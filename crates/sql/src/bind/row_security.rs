@@ -85,9 +85,9 @@ fn refused_past(table: &TableDescriptor, detail: &str) -> Error {
     Error::new(sqlstate::INSUFFICIENT_PRIVILEGE, message).detail(detail)
 }
 
-/// In a read of the past, the functions of a policy are those of that time, and read its rows. Fails if the condition may
-/// have another result now for that reason.
-fn check_past_calls(condition: &Expr, table: &TableDescriptor, rights: &Rights) -> Result<()> {
+/// The functions that the condition of a policy calls. In a read of the past they are those of that time, so this fails if
+/// one has changed since.
+fn past_calls(condition: &Expr, table: &TableDescriptor, rights: &Rights) -> Result<Vec<DescriptorId>> {
     let mut called = Vec::new();
     condition.walk(&mut |part| {
         if let Expr::Call { function, args, .. } = part
@@ -99,13 +99,7 @@ fn check_past_calls(condition: &Expr, table: &TableDescriptor, rights: &Rights) 
     if called.iter().any(|id| rights.runs_changed_routine(*id)) {
         return Err(refused_past(table, "A function of a policy has changed since that time."));
     }
-    if called.iter().any(|id| rights.may_read_tables(*id)) {
-        let name = &table.name;
-        let what =
-            format!("a read of the past of table \"{name}\", whose policy reads a table in a function,");
-        return Err(Error::unsupported(what));
-    }
-    Ok(())
+    Ok(called)
 }
 
 impl Binder<'_> {
@@ -287,7 +281,8 @@ impl Binder<'_> {
         (self.path, self.policies.view_owner) = outer;
         let OverRow { first, condition, subqueries: own } = bound?;
         if let Some(rights) = self.catalog.rights().filter(|rights| rights.is_as_of) {
-            check_past_calls(&condition, table, rights)?;
+            let called = past_calls(&condition, table, rights)?;
+            self.note_policy_routines(&called);
         }
         let replaced =
             |expr: &Expr| expr.replace_columns(&|id| row.get(id.checked_sub(first)? as usize).cloned());

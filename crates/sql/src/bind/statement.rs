@@ -305,6 +305,7 @@ impl Binder<'_> {
             }
         }
         self.note_functions(&rel);
+        self.note_past_uses(&rel, 0);
         self.apply_collations(&mut rel)?;
         let special_indexes = self.special_indexes();
         Ok(BoundQuery {

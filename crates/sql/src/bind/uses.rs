@@ -49,6 +49,8 @@ pub struct Uses {
     pub names_xmin: bool,
     /// The parameters whose types were not given.
     pub inferred_params: Vec<super::literals::InferredParam>,
+    /// In a read of the past: how old rows could decide about the client's rights.
+    pub past: Option<Box<super::past_lookups::PastUses>>,
 }
 
 /// One use of a table, view or sequence.

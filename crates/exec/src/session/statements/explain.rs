@@ -58,6 +58,7 @@ impl Session {
                 let bound = self.bind_partitions(&bound, &params)?.unwrap_or(bound);
                 self.trail.explained = Some(bound.clone());
                 bound.check_privileges()?;
+                self.check_past_lookups(&bound)?;
                 match explain.analyze {
                     true => self.lock_weakly_to_run(&bound).await?,
                     false => self.guard_tables(&bound).await?,

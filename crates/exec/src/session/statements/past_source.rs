@@ -63,6 +63,7 @@ impl Session {
 
         let mut bound = Arc::into_inner(bound?).ok_or_else(|| Error::internal("a new binding is shared"))?;
         bound.denied = bound.denied.or_else(|| source.denied.clone());
+        bound.past.clone_from(&source.past);
         bound.objects.add_source(&source.objects);
         prepared.check_fields(&bound)?;
         let bound = Arc::new(bound);
