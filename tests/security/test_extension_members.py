@@ -104,3 +104,22 @@ def test_an_existing_duplicate_gets_no_rights_of_its_callers(start, tmp_path):
         assert value(ann, insert) == "own"
     node.sql("ALTER FUNCTION soundex(text) RENAME TO trusted")
     assert node.sql(insert) == [("own",)]
+
+
+@pytest.mark.parametrize("params", ["text, int DEFAULT 0", "VARIADIC text[]"])
+def test_a_stored_call_through_defaults_gets_no_rights_of_its_callers(secure_node, params):
+    """The definitions are older than the extension, so they call the user's function, as those of 0.5.0 do."""
+    secure_node.sql("DROP DATABASE IF EXISTS through_defaults WITH (FORCE)")
+    secure_node.sql("CREATE DATABASE through_defaults")
+    with psycopg.connect(secure_node.url("through_defaults"), autocommit=True) as root:
+        root.execute(f"""CREATE FUNCTION soundex({params}) {OWN}; ALTER FUNCTION soundex OWNER TO ann;
+            CREATE TABLE t (code text DEFAULT soundex('Anne')); CREATE VIEW v AS SELECT soundex('Anne');
+            GRANT ALL ON t, v TO ann; CREATE EXTENSION fuzzystrmatch""")
+        stored = ["INSERT INTO t DEFAULT VALUES RETURNING code", "TABLE v"]
+        for statement in stored:
+            with pytest.raises(psycopg.errors.DuplicateFunction, match='of role "ann"'):
+                root.execute(statement)
+        assert value(root, "SELECT soundex('Anne', '1')") == "own"
+        root.execute("SET ROLE ann")
+        assert [value(root, statement) for statement in stored] == ["own", "own"]
+    secure_node.sql("DROP DATABASE through_defaults WITH (FORCE)")

@@ -5,7 +5,7 @@
 //!
 //! | | value | type |
 //! |---|---|---|
-//! | 0 | the id of the routine | oid |
+//! | 0 | the id of the routine | oid, or another type of OIDs if the call has a [`Mark`] |
 //! | 1 | its name, for EXPLAIN; or a row of that and the OID of the arguments' collation | text, or name if the routine runs in the legacy meaning |
 //! | 2 | NULL, or a row with the columns that the caller expects; its values are their modifiers | that of the result |
 //!
@@ -76,6 +76,36 @@ pub fn set_semantics(args: &mut [Expr], semantics: Semantics) {
 /// The meaning in which the routine runs, from the types of the arguments with the header.
 pub fn semantics(types: &[Type]) -> Semantics {
     if types.get(1) == Some(&Type::Name) { Semantics::Legacy } else { Semantics::Current }
+}
+
+/// What the type of the routine's id says about a call.
+#[derive(Clone, Copy)]
+pub enum Mark {
+    /// The routine is volatile. Only calls that consist of their arguments have this mark, such as those in FROM.
+    Volatile = 1,
+    /// The call is stored, and its author may have meant a function of an extension.
+    Doubtful = 2,
+}
+
+/// The type for each sum of marks.
+const ID_TYPES: [Type; 4] = [Type::Oid, Type::RegProc, Type::RegType, Type::RegProcedure];
+
+impl Mark {
+    /// Adds it to a call. `args` come from [`arguments`].
+    pub fn set(self, args: &mut [Expr]) {
+        if let Some(Expr::Const(_, ty)) = args.first_mut() {
+            *ty = ID_TYPES[marks_in(*ty) | self as usize];
+        }
+    }
+
+    /// Whether a call has it whose first argument has this type.
+    pub fn is_in(self, ty: Option<Type>) -> bool {
+        ty.is_some_and(|ty| marks_in(ty) & self as usize != 0)
+    }
+}
+
+fn marks_in(ty: Type) -> usize {
+    ID_TYPES.iter().position(|known| *known == ty).unwrap_or(0)
 }
 
 /// Sets the collation of the routine's parameters, by its OID. `args` come from [`arguments`].

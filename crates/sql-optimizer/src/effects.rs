@@ -7,7 +7,6 @@
 //! | evaluate something twice, once for many rows, or at another place | not [`volatile`], not [`varies`] |
 //! | skip something that nobody reads, or evaluate it for rows that nobody reads | not [`has_effect`] |
 
-use datum::Type;
 use datum::volatility::Volatility;
 use sql_eval::{Expr, routine};
 use sql_parser::stack::with_stack;
@@ -78,10 +77,10 @@ pub fn has_effect(expr: &Expr) -> bool {
 }
 
 /// Notes the volatility of a user's function that returns a set or stands in FROM. A tree has only the arguments of
-/// such a call ([`routine::arguments`]), so the id of a volatile function gets the type regproc in place of oid.
+/// such a call ([`routine::arguments`]), so a volatile function gets a [`routine::Mark`].
 pub fn with_volatility(mut args: Vec<Expr>, declared: Volatility) -> Vec<Expr> {
-    if let (Some(Expr::Const(_, ty)), Volatility::Volatile) = (args.first_mut(), declared) {
-        *ty = Type::RegProc;
+    if declared == Volatility::Volatile {
+        routine::Mark::Volatile.set(&mut args);
     }
     args
 }
@@ -89,7 +88,7 @@ pub fn with_volatility(mut args: Vec<Expr>, declared: Volatility) -> Vec<Expr> {
 /// Whether a set-returning function itself has an effect, whatever its arguments do.
 pub(crate) fn set_call_acts(name: &str, args: &[Expr]) -> bool {
     match name {
-        routine::NAME => matches!(args.first(), Some(Expr::Const(_, Type::RegProc))),
+        routine::NAME => routine::Mark::Volatile.is_in(args.first().map(Expr::ty)),
         _ => {
             name.starts_with("pg_logical_slot_get_")
                 || name.ends_with("_replication_slot")

@@ -7,7 +7,7 @@ use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use exec_operators::{Cx, Deep};
 use exec_state::state::{Invocation, StatementSession, TriggerData};
-use sql_eval::routine::HEADER;
+use sql_eval::routine::{HEADER, Mark};
 
 use crate::session::{Frame, NestedSession, Session};
 
@@ -158,6 +158,7 @@ pub(crate) fn invocation(
     types: &[Type],
 ) -> Result<Invocation<'static>> {
     let semantics = sql_eval::routine::semantics(types);
+    let is_doubtful = Mark::Doubtful.is_in(types.first().copied());
     let collation = sql_eval::routine::collation(args)
         .and_then(|oid| session.catalog.snapshot.collation_by_id(DescriptorId(oid)));
     let collation = collation.map(|own| own.collation()).transpose()?;
@@ -168,7 +169,7 @@ pub(crate) fn invocation(
     };
     let routine = find(session, DescriptorId(*id))?;
     session.rights.require_routine(&routine)?;
-    sql::check_duplicate_call(&routine, &session.catalog)?;
+    sql::check_duplicate_call(&routine, is_doubtful, &session.catalog)?;
     if routine.returns.is_trigger() {
         let message = "trigger functions can only be called as triggers";
         return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));

@@ -2,8 +2,9 @@
 //!
 //! One schema cannot have both, but releases up to 0.5.0 allowed it. Such a *duplicate* stays in the catalog until it is
 //! renamed or dropped. No new call finds it, and a stored call runs it only with rights that its owner has anyway.
+//! The same holds for a stored call of a routine that takes a member's arguments through its defaults or VARIADIC.
 
-use catalog::{AuxiliaryDescriptor, AuxiliaryKind, CatalogView, Polymorphic, RoutineDescriptor, RoutineType};
+use catalog::{AuxiliaryDescriptor, AuxiliaryKind, CatalogView, Mode, Polymorphic, RoutineDescriptor, RoutineType};
 use datum::error::sqlstate;
 use datum::extensions::{self, Extension};
 use datum::{Error, Result};
@@ -11,7 +12,7 @@ use sql_eval::function::{self, ArgType};
 
 use super::Binder;
 use super::extension::{EXTENSION_FUNCTIONS, RESET_STATEMENTS};
-use super::routine_overloads::Overload;
+use super::routine_overloads::{Overload, element_of};
 
 /// The extension that has a function or an aggregate with the name and the inputs of this routine.
 pub fn extension_with_routine(routine: &RoutineDescriptor) -> Option<&'static Extension> {
@@ -33,12 +34,16 @@ pub fn extension_with_auxiliary(object: &AuxiliaryDescriptor) -> Option<&'static
 }
 
 /// Checks that a call cannot lend the rights of the current user to the owner of a duplicate. The author of a stored
-/// call may have meant the member.
+/// call may have meant the member. `is_doubtful`: see [`sql_eval::routine::Mark::Doubtful`].
 ///
 /// # Errors
 /// 42723.
-pub fn check_duplicate_call(routine: &RoutineDescriptor, catalog: &dyn CatalogView) -> Result<()> {
-    let Some(extension) = duplicated_extension(routine, catalog) else { return Ok(()) };
+pub fn check_duplicate_call(routine: &RoutineDescriptor, is_doubtful: bool, catalog: &dyn CatalogView) -> Result<()> {
+    let hidden = match is_doubtful {
+        true => hidden_extensions(routine).find(|extension| is_beside(routine, extension, catalog)),
+        false => None,
+    };
+    let Some(extension) = hidden.or_else(|| duplicated_extension(routine, catalog)) else { return Ok(()) };
     let Some(rights) = catalog.rights() else { return Ok(()) };
     if rights.owner_has_role(routine.id, rights.user.role.id) {
         return Ok(());
@@ -60,11 +65,41 @@ pub(super) fn duplicated_extension(
 ) -> Option<&'static Extension> {
     // Most names fail here, before the inputs are collected.
     members_named(&routine.name).next()?;
-    extension_with_routine(routine)
-        .filter(|extension| catalog.extension(extension.name).is_some_and(|it| it.schema == routine.schema))
+    extension_with_routine(routine).filter(|extension| is_beside(routine, extension, catalog))
+}
+
+fn is_beside(routine: &RoutineDescriptor, extension: &Extension, catalog: &dyn CatalogView) -> bool {
+    catalog.extension(extension.name).is_some_and(|it| it.schema == routine.schema)
+}
+
+/// The extensions with a member whose arguments the routine takes too, with its defaults or as VARIADIC ones.
+fn hidden_extensions(routine: &RoutineDescriptor) -> impl Iterator<Item = &'static Extension> {
+    let fits = move |params: &[ArgType]| {
+        let inputs: Vec<_> = routine.inputs().collect();
+        let variadic = inputs.last().filter(|last| last.mode == Mode::Variadic);
+        let type_at = |at: usize| match variadic {
+            Some(last) if at + 1 >= inputs.len() => element_of(last.ty),
+            _ => inputs.get(at).map(|param| param.ty),
+        };
+        let types: Option<Vec<RoutineType>> = (0..params.len()).map(type_at).collect();
+        inputs.iter().skip(params.len()).all(|param| param.default.is_some())
+            && types.is_some_and(|types| takes(params, &types))
+    };
+    members_named(&routine.name).filter(move |(_, params)| fits(params)).map(|(extension, _)| extension)
 }
 
 impl Binder<'_> {
+    /// Whether version 0.5.0 may have chosen this routine for a call of a member. `has_id`: the text names it by its id,
+    /// and then no longer tells which arguments its author has written.
+    pub(super) fn is_doubtful(&self, overload: &Overload, has_id: bool) -> bool {
+        match has_id {
+            true => hidden_extensions(&overload.routine).next().is_some(),
+            false => {
+                self.own_definition().is_some() && with_function(&overload.routine.name, &overload.declared).is_some()
+            }
+        }
+    }
+
     /// Whether a member in the routine's schema takes the same arguments, which the routine may owe to its defaults or
     /// to VARIADIC. A stored definition keeps the routine that it was created with.
     pub(super) fn yields_to_member(&self, overload: &Overload) -> bool {

@@ -110,6 +110,7 @@ impl Binder<'_> {
         let name = stored_routine_name(function.id);
         if !is_plain
             || !may_run
+            || routine::Mark::Doubtful.is_in(header.first().copied())
             || super::duplicates::duplicated_extension(&function, self.catalog).is_some()
             || own.iter().any(volatile)
             || state.active.len() >= DEPTH_MAX

@@ -36,6 +36,8 @@ struct RoutineApplication {
     /// Those of a result that is a row, if they are known.
     columns: Option<Columns>,
     semantics: Semantics,
+    /// See [`routine::Mark::Doubtful`].
+    is_doubtful: bool,
 }
 
 enum Callee {
@@ -61,6 +63,9 @@ impl RoutineApplication {
         let mut args =
             routine::arguments(self.routine.id.0, &self.routine.name, (expected, self.result), self.args);
         routine::set_semantics(&mut args, self.semantics);
+        if self.is_doubtful {
+            routine::Mark::Doubtful.set(&mut args);
+        }
         args
     }
 }
@@ -300,7 +305,8 @@ impl Binder<'_> {
         check_form(call, &overload.routine, kind, &shown).map_err(|error| error.at(pos as usize))?;
         self.note_routine(&overload.routine, call)?;
         self.note_routine_call(call, overload.routine.id, &overload.declared, &types);
-        self.apply(overload, args).map(|applied| Some(Callee::Routine(applied)))
+        let is_doubtful = self.is_doubtful(&overload, stored.is_some());
+        Ok(Some(Callee::Routine(RoutineApplication { is_doubtful, ..self.apply(overload, args)? })))
     }
 
     fn choose_overload(
@@ -437,6 +443,7 @@ impl Binder<'_> {
             result,
             domain,
             columns,
+            is_doubtful: false,
         })
     }
 

@@ -67,7 +67,7 @@ impl Overload {
     }
 }
 
-fn element_of(array: RoutineType) -> Option<RoutineType> {
+pub(super) fn element_of(array: RoutineType) -> Option<RoutineType> {
     Some(match array {
         RoutineType::Polymorphic(Polymorphic::Array) => RoutineType::Polymorphic(Polymorphic::Element),
         RoutineType::Polymorphic(_) => RoutineType::Polymorphic(Polymorphic::Compatible),
