@@ -1,8 +1,12 @@
 """A role can neither lift its limits nor store data where they do not count."""
 
+import concurrent.futures
+
 import psycopg
 import pytest
 from psycopg.errors import ConfigurationLimitExceeded, InsufficientPrivilege
+
+from harness import eventually
 
 NOISE = " || ".join(["md5(random()::text)"] * 40)
 
@@ -78,3 +82,37 @@ def test_a_role_above_its_limit_can_revoke_truncate_and_drop(secure_node, tenant
         tenant.execute("CREATE VIEW v AS TABLE t")
     for statement in ("REVOKE ALL ON FUNCTION f FROM PUBLIC", "ALTER ROLE tenant PASSWORD 'q'", "TRUNCATE t RESTART IDENTITY", "DROP TABLE t"):
         tenant.execute(statement)
+
+
+WIDE_INDEX = "CREATE INDEX ON t ((repeat(md5(k::text), 30)))"
+
+
+def fill(node, tenant, rows, *limits):
+    node.sql("ALTER ROLE tenant RESET storage_limit")
+    tenant.execute(f"CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, {rows})")
+    for limit in limits:
+        node.sql(f"ALTER ROLE tenant SET {limit}")
+
+
+@pytest.mark.parametrize("limits, name", [([], "temp_file_limit"), (["temp_file_limit = -1", "temp_disk_limit = '64kB'"], "temp_disk_limit")])
+def test_the_sort_of_an_online_build_counts(secure_node, url, tenant, limits, name):
+    fill(secure_node, tenant, 6000, "memory_limit = '4MB'", *limits)
+    with psycopg.connect(url, autocommit=True) as builder:
+        builder.execute("SET schema_change_online_rows = 1")
+        with pytest.raises(ConfigurationLimitExceeded, match=name):
+            builder.execute(WIDE_INDEX)
+
+
+def test_an_online_build_waits_for_the_rate_of_writes(secure_node, tenant):
+    fill(secure_node, tenant, 3000, "write_rate_limit = '10kB'")
+    tenant.execute("SET schema_change_online_rows = 1")
+    job_waits = """SELECT 1 FROM holdfast_limits WHERE rolname = 'tenant' AND name = 'write_rate_limit' AND waiting > 0
+                   AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'WriteRate')"""
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        building = threads.submit(tenant.execute, WIDE_INDEX)
+        try:
+            eventually(lambda: building.done() or secure_node.sql(job_waits))
+            assert not building.done()
+        finally:
+            secure_node.sql("ALTER ROLE tenant RESET write_rate_limit")
+        building.result()

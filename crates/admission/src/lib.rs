@@ -34,7 +34,7 @@ use base::metrics::Registry;
 
 pub use fair_rate::{FairRate, RateUsage};
 pub use paced::{may_need_permit, wait_for_slice, yield_point};
-pub use payer::{Payer, Terms, Turn, Waiting, charge_so_far, due_turn, payer};
+pub use payer::{Payer, Terms, Turn, Waiting, charge_so_far, charged, due_turn, payer};
 pub use permits::Permit;
 use permits::{Permits, Queue};
 pub use rate_limit::RateLimit;

@@ -63,6 +63,15 @@ pub fn payer() -> Option<Arc<Payer>> {
     CURRENT.with_borrow(|current| current.as_ref().map(|(payer, _)| payer.clone()))
 }
 
+/// Work for another thread, which is charged to the payer of the current poll.
+pub fn charged<T, F: FnOnce() -> T>(work: F) -> impl FnOnce() -> T {
+    let payer = payer();
+    move || match payer {
+        Some(payer) => payer.poll(work),
+        None => work(),
+    }
+}
+
 pub(crate) fn has_payer() -> bool {
     CURRENT.with_borrow(Option::is_some)
 }

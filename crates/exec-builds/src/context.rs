@@ -15,6 +15,7 @@ use exec_state::node::Node;
 use exec_state::settings::{Identity, Settings};
 use exec_state::state::builds::records::{Details, Origin};
 use exec_state::state::{FixedRole, SessionShared, StatementSession, Tx};
+use proto::BoxFuture;
 
 /// The setting with the number of rows or keys in one transaction of a build.
 const BATCH_ROWS: &str = "schema_change_batch_rows";
@@ -35,7 +36,7 @@ pub struct BuildContext {
     /// The committed catalog with the changes of the transaction.
     pub(super) catalog: Snapshot,
     pub(super) batch_rows: usize,
-    shared: Arc<SessionShared>,
+    pub(super) shared: Arc<SessionShared>,
     /// The statement may have run in a function of another role, whose caller is the session user.
     _role: FixedRole,
     pub(super) memory: Account,
@@ -101,6 +102,12 @@ impl BuildContext {
         Ok(BuildContext { node: node.clone(), details, catalog, batch_rows, shared, _role, memory, runner })
     }
 
+    /// Runs work of the job within the limits of the session that has started it (RL9).
+    pub async fn limited<T>(&self, mut work: BoxFuture<'_, T>) -> T {
+        self.node.limit_session(&self.shared, &self.memory);
+        std::future::poll_fn(|cx| self.shared.metered(|| work.as_mut().poll(cx))).await
+    }
+
     pub(super) async fn view(&self, at: Timestamp, catalog: &Arc<Snapshot>) -> Result<View<'_>> {
         let tx = Tx::detached(&self.node.catalog, at, catalog.clone()).await?;
         let (began, begun) = self.details.origin.times;
@@ -133,6 +140,7 @@ impl BuildContext {
 impl Drop for BuildContext {
     fn drop(&mut self) {
         self.shared.advisory.end_session();
+        self.node.end_limits(&self.shared);
     }
 }
 

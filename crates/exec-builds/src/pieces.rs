@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use admission::charged;
 use base::map::HashSet;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
@@ -133,7 +134,8 @@ impl Piece<'_> {
             self.report(size_of_rows(&rows));
             // Another thread converts this page while the next one is read.
             let converter = converter.clone();
-            let converting = context.node.env.run_blocking(move || convert((*converter).as_ref(), rows));
+            let converting =
+                context.node.env.run_blocking(charged(move || convert((*converter).as_ref(), rows)));
             let (converted, next) = futures::future::join(converting, pages.next()).await;
             let (entries, sums) = match converted {
                 Ok(converted) => converted,
@@ -142,7 +144,7 @@ impl Piece<'_> {
                     for entry in task.entries(&rows, &mut pages.view).await? {
                         entries.push(entry.key.as_bytes(), &entry.value);
                     }
-                    context.node.env.run_blocking(move || with_sums(entries)).await
+                    context.node.env.run_blocking(charged(move || with_sums(entries))).await
                 }
             };
             self.count(&sums, entries.bytes());
@@ -164,11 +166,11 @@ impl Piece<'_> {
         let mut page = pages.next().await?;
         while let Some(entries) = page {
             let bytes = size_of_rows(&entries);
-            let summing = context.node.env.run_blocking(move || {
+            let summing = context.node.env.run_blocking(charged(move || {
                 let mut sums = Sums::default();
                 entries.iter().for_each(|(key, value)| sums.add(key.as_bytes(), value));
                 sums
-            });
+            }));
             let (sums, next) = futures::future::join(summing, pages.next()).await;
             self.count(&sums, bytes);
             self.report(bytes);

@@ -6,6 +6,7 @@
 //! ```
 
 use base::Key;
+use base::memory::Reservation;
 use exec_state::error::{corrupt, from_txn};
 use exec_state::planted::{self, Bug};
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -26,6 +27,8 @@ pub(super) struct TargetWriter<'a> {
     context: &'a BuildContext,
     run: &'a PieceRun,
     sorter: Sorter,
+    /// The size of its temporary files.
+    spilled: Reservation,
     loader: Option<Loader>,
     /// The key that was written last in this run.
     last_key: Vec<u8>,
@@ -46,6 +49,7 @@ impl<'a> TargetWriter<'a> {
             context,
             run,
             sorter: coordinator.sorter(&context.memory),
+            spilled: context.shared.temp_file_room(),
             loader,
             last_key: Vec::new(),
         }
@@ -59,7 +63,12 @@ impl<'a> TargetWriter<'a> {
             return self.write(entries).await;
         }
         entries.iter().for_each(|(key, value)| self.sorter.push(key, value));
-        checked(self.run, self.sorter.make_room().await).await
+        checked(self.run, self.sorter.make_room().await).await?;
+        let added = self.sorter.spilled_bytes().saturating_sub(self.spilled.bytes());
+        if added > 0 {
+            self.context.shared.grow_temp_file(&mut self.spilled, added)?;
+        }
+        Ok(())
     }
 
     /// Makes all entries so far durable (IB1). It stops early if it notices a key twice, and returns that key.
@@ -80,11 +89,15 @@ impl<'a> TargetWriter<'a> {
             return Err(load_failed(self.run, error).await);
         }
         self.last_key.clear();
+        self.spilled.clear();
         Ok(None)
     }
 
     /// Writes at least one entry.
     async fn write(&mut self, entries: Entries) -> Result<()> {
+        if let Some(limits) = self.context.shared.limits() {
+            limits.before_job_writes(entries.bytes() as u64).await;
+        }
         let previous = std::mem::replace(&mut self.last_key, entries.get(entries.len() - 1).0.to_vec());
         let Some(loader) = &mut self.loader else { return commit(self.context, self.run, entries).await };
         match load(loader, &entries, &previous).await {

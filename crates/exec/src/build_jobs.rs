@@ -44,8 +44,9 @@ impl Worker for BuildWorker {
             if !self.is_committed(job).await? {
                 let working = async {
                     self.reserve(job, &details).await?;
-                    stages::copy(&BuildContext::open(&self.0, details.clone(), &Languages).await?, job)
-                        .await?;
+                    let context = BuildContext::open(&self.0, details.clone(), &Languages).await?;
+                    context.limited(stages::copy(&context, job)).await?;
+                    drop(context);
                     self.committed(job).await
                 };
                 let ended = tokio::select! {
@@ -66,7 +67,7 @@ impl Worker for BuildWorker {
     fn run_piece<'a>(&'a self, piece: &'a PieceRun) -> BoxFuture<'a, Result<Bytes>> {
         Box::pin(async move {
             let context = BuildContext::open(&self.0, Arc::new(decode(piece.details())?), &Languages).await?;
-            pieces::run(&context, piece).await
+            context.limited(pieces::run(&context, piece)).await
         })
     }
 

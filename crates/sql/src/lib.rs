@@ -52,6 +52,7 @@ pub use crate::bind::index_key_name;
 pub use crate::bind::literals::InferredParam;
 pub use crate::bind::messages::MESSAGE_FUNCTIONS;
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
+pub use crate::bind::past_lookups::{Lookups, PastUses};
 pub use crate::bind::plan_pins::{PIN_FUNCTIONS, PIN_PLAN, UNPIN_PLAN};
 pub use crate::bind::replication::{
     CURRENT_LSN, PUBLISHER_CALL, REPLICATION_FUNCTIONS, REPLICATION_SET_FUNCTIONS,
@@ -73,7 +74,6 @@ pub use crate::bind::table::{
     DOMAIN_VALUE, bind_column_default, bind_default, bind_domain_expr, bind_index, bind_new_table_expr,
     bind_table_expr,
 };
-pub use crate::bind::past_lookups::{Lookups, PastUses};
 pub use crate::bind::table_oid::is_table_oid;
 pub use crate::bind::trigger::{BUILT_IN_TRIGGERS, bind_generated, bind_when, when_text};
 pub use crate::bind::type_of_text;

@@ -1,4 +1,4 @@
-//! The limits of roles and databases. docs/internals/role-limits.md has the invariants RL1 to RL8.
+//! The limits of roles and databases. docs/internals/role-limits.md has the invariants RL1 to RL9.
 //!
 //! ```text
 //!   stored settings ──► each newest catalog ──► Limits ──► SessionLimits of each open session
@@ -174,6 +174,11 @@ impl Node {
         let mut registry = self.catalog.limits.0.lock();
         limits.follow(registry.limits.values());
         registry.sessions.insert(session.pid, limits.clone());
+    }
+
+    /// Undoes [`Node::limit_session`] for a session that the node does not list.
+    pub fn end_limits(&self, session: &SessionShared) {
+        self.catalog.limits.leave(session);
     }
 
     fn is_superusers(&self, session: &SessionShared) -> bool {

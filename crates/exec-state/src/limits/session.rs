@@ -219,6 +219,15 @@ impl SessionLimits {
         })
     }
 
+    /// Waits for the rates of writes, and pays for bytes that a job is about to write.
+    pub fn before_job_writes(&self, bytes: u64) -> BoxFuture<'_, ()> {
+        let limits = self.state.lock().limits.clone();
+        Box::pin(async move {
+            self.wait_for_rates(&limits, bytes, false).await;
+            rates(&limits).into_iter().for_each(|rate| rate.charge(bytes as f64));
+        })
+    }
+
     async fn wait_for_rates(&self, limits: &[Arc<Limit>], bytes: u64, is_urgent: bool) {
         let _waiting = Waiting::begin(&self.write_waits);
         for rate in rates(limits) {

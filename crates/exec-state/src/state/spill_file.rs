@@ -62,17 +62,9 @@ impl SpillFile {
         Ok(())
     }
 
-    /// Returns 53400 above `temp_file_limit` or a `temp_disk_limit`.
     fn reserve(&mut self, bytes: u64, session: &SessionShared) -> Result<()> {
-        let files = &session.spill_files;
-        if let Some(kilobytes) = session.settings().temp_file_limit()
-            && files.used() + bytes > kilobytes * 1024
-        {
-            let message = format!("temporary file size exceeds temp_file_limit ({kilobytes}kB)");
-            return Err(Error::new(datum::error::sqlstate::CONFIGURATION_LIMIT_EXCEEDED, message));
-        }
-        let reserved = self.reserved.get_or_insert_with(|| Arc::new(Mutex::new(files.reservation())));
-        reserved.lock().grow(bytes).map_err(out_of_memory)
+        let reserved = self.reserved.get_or_insert_with(|| Arc::new(Mutex::new(session.temp_file_room())));
+        session.grow_temp_file(&mut reserved.lock(), bytes)
     }
 
     pub async fn read(&self, at: u64, count: usize, node: &Node) -> Result<Vec<u8>> {
@@ -91,6 +83,27 @@ impl SpillFile {
             Ok(bytes)
         };
         node.env.run_blocking(read).await.map_err(io)
+    }
+}
+
+impl SessionShared {
+    /// An empty reservation for the size of a temporary file.
+    pub fn temp_file_room(&self) -> Reservation {
+        self.spill_files.reservation()
+    }
+
+    /// Adds bytes to such a reservation.
+    ///
+    /// # Errors
+    /// 53400 above `temp_file_limit` or a `temp_disk_limit`.
+    pub fn grow_temp_file(&self, room: &mut Reservation, bytes: u64) -> Result<()> {
+        if let Some(kilobytes) = self.settings().temp_file_limit()
+            && self.spill_files.used() + bytes > kilobytes * 1024
+        {
+            let message = format!("temporary file size exceeds temp_file_limit ({kilobytes}kB)");
+            return Err(Error::new(datum::error::sqlstate::CONFIGURATION_LIMIT_EXCEEDED, message));
+        }
+        room.grow(bytes).map_err(out_of_memory)
     }
 }
 

@@ -51,7 +51,8 @@ impl Session {
             return Ok(());
         }
         // The routines of an open cursor run at a later fetch.
-        let may_go_on = |portal: &Portal| matches!(&portal.progress, Progress::Open(rows) if rows.is_running());
+        let may_go_on =
+            |portal: &Portal| matches!(&portal.progress, Progress::Open(rows) if rows.is_running());
         let mut known = self.shared.routines.past_lookups.lock();
         let mut lookups = match self.nesting.depth > 0 || self.portals.values().any(may_go_on) {
             true => known.clone(),

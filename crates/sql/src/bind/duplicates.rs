@@ -4,7 +4,9 @@
 //! renamed or dropped. No new call finds it, and a stored call runs it only with rights that its owner has anyway.
 //! The same holds for a stored call of a routine that takes a member's arguments through its defaults or VARIADIC.
 
-use catalog::{AuxiliaryDescriptor, AuxiliaryKind, CatalogView, Mode, Polymorphic, RoutineDescriptor, RoutineType};
+use catalog::{
+    AuxiliaryDescriptor, AuxiliaryKind, CatalogView, Mode, Polymorphic, RoutineDescriptor, RoutineType,
+};
 use datum::error::sqlstate;
 use datum::extensions::{self, Extension};
 use datum::{Error, Result};
@@ -38,7 +40,11 @@ pub fn extension_with_auxiliary(object: &AuxiliaryDescriptor) -> Option<&'static
 ///
 /// # Errors
 /// 42723.
-pub fn check_duplicate_call(routine: &RoutineDescriptor, is_doubtful: bool, catalog: &dyn CatalogView) -> Result<()> {
+pub fn check_duplicate_call(
+    routine: &RoutineDescriptor,
+    is_doubtful: bool,
+    catalog: &dyn CatalogView,
+) -> Result<()> {
     let hidden = match is_doubtful {
         true => hidden_extensions(routine).find(|extension| is_beside(routine, extension, catalog)),
         false => None,
@@ -95,7 +101,8 @@ impl Binder<'_> {
         match has_id {
             true => hidden_extensions(&overload.routine).next().is_some(),
             false => {
-                self.own_definition().is_some() && with_function(&overload.routine.name, &overload.declared).is_some()
+                self.own_definition().is_some()
+                    && with_function(&overload.routine.name, &overload.declared).is_some()
             }
         }
     }

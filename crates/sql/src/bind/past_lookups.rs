@@ -137,8 +137,12 @@ impl Contents {
         match rel {
             Rel::Scan { .. } | Rel::CteScan { .. } => self.scans += 1,
             Rel::Aggregate { .. } | Rel::Window { .. } => self.combines_rows |= asks_user,
-            Rel::Functions { calls, .. } => self.calls_routine |= calls.iter().any(|it| it.0 == routine::NAME),
-            Rel::ProjectSet { calls, .. } => self.calls_routine |= calls.iter().any(|it| it.1 == routine::NAME),
+            Rel::Functions { calls, .. } => {
+                self.calls_routine |= calls.iter().any(|it| it.0 == routine::NAME)
+            }
+            Rel::ProjectSet { calls, .. } => {
+                self.calls_routine |= calls.iter().any(|it| it.1 == routine::NAME)
+            }
             _ => {}
         }
         with_stack(|| rel.inputs().into_iter().for_each(|input| self.add(input)));
@@ -151,7 +155,9 @@ fn names_user(expr: &Expr, runs_as_client: bool) -> bool {
     match (function.name, args.first()) {
         ("current_user", _) => runs_as_client,
         // Each role can give a setting with a prefix any value, so it proves nothing.
-        ("current_setting", Some(Expr::Const(name, _))) => name.as_str().is_none_or(|name| !name.contains('.')),
+        ("current_setting", Some(Expr::Const(name, _))) => {
+            name.as_str().is_none_or(|name| !name.contains('.'))
+        }
         (name, _) => name == "current_setting" || name.ends_with("_privilege") || OF_USER.contains(&name),
     }
 }
@@ -179,7 +185,8 @@ impl Binder<'_> {
         // find the rows of the role that had this name.
         let is_one_enough = contents.combines_rows || rights.was_renamed();
         let looks_up = contents.scans > ctes.len() + usize::from(!is_one_enough);
-        let of_view = Lookups { lends_rights: true, asks_user: contents.asks_user, looks_up, ..Lookups::default() };
+        let of_view =
+            Lookups { lends_rights: true, asks_user: contents.asks_user, looks_up, ..Lookups::default() };
         // A harmless view without routines must not add up with another one.
         if contents.calls_routine || of_view.check().is_err() {
             self.uses.past.get_or_insert_default().below.join(&of_view);

@@ -15,6 +15,7 @@ mod tests;
 
 use std::sync::Arc;
 
+use admission::charged;
 use base::env::Env;
 use base::memory::{Account, Reservation};
 use proto::BoxFuture;
@@ -99,6 +100,11 @@ impl Sorter {
         self.bytes
     }
 
+    /// The size of those that are in temporary files.
+    pub fn spilled_bytes(&self) -> u64 {
+        self.bytes.saturating_sub(self.buffer.bytes() as u64)
+    }
+
     /// Moves the buffer to a temporary file if it is full, or if the account is exhausted.
     ///
     /// # Errors
@@ -125,7 +131,8 @@ impl Sorter {
     pub async fn finish(self) -> Result<Sorted> {
         self.check_complete()?;
         let Sorter { env, buffer, memory, levels, count, bytes, .. } = self;
-        let buffer = if buffer.is_empty() { buffer } else { env.run_blocking(move || buffer.sorted()).await };
+        let buffer =
+            if buffer.is_empty() { buffer } else { env.run_blocking(charged(move || buffer.sorted())).await };
         let runs = levels.into_iter().rev().flat_map(Level::into_runs).collect();
         Ok(Sorted { env, runs, buffer: Arc::new(buffer), count, bytes, _memory: Arc::new(memory) })
     }
@@ -137,7 +144,7 @@ impl Sorter {
             let mut level = self.take_level(0);
             let own_dir = dir.clone();
             let write = move || level.append(&buffer.sorted(), block_bytes, &own_dir).map(|()| level);
-            let mut level = self.env.run_blocking(write).await?;
+            let mut level = self.env.run_blocking(charged(write)).await?;
             self.memory.clear();
             let mut height = 0;
             loop {
