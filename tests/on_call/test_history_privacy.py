@@ -54,3 +54,16 @@ def test_a_monitor_sees_no_constants_of_other_roles(past):
     # The console must not hand the page of a superuser to a monitor.
     Console(past, "admin").awaits("/history", "confided")
     assert "confided" not in Console(past, "ops").awaits("/history", "diary")
+
+
+def test_a_monitor_sees_no_rows_in_the_error_of_a_job(past):
+    with login(past, "ann") as ann, login(past, "ops") as ops:
+        ann.execute("CREATE TABLE twice AS SELECT 'whispered' AS word FROM generate_series(1, 2)")
+        ann.execute("SET schema_change_online_rows = 1")
+        with pytest.raises(psycopg.errors.UniqueViolation):
+            ann.execute("CREATE UNIQUE INDEX ON twice (word)")
+        [job] = ann.execute("SELECT job_id FROM holdfast_jobs WHERE job_id IS NOT NULL AND description ~ 'twice'").fetchone()
+        for question in (f"SHOW JOB WHEN COMPLETE {job}", f"SHOW JOB {job}", "SHOW JOBS", "TABLE holdfast_jobs"):
+            own, monitored = (str(session.execute(question).fetchall()) for session in (ann, ops))
+            assert "whispered" in own and "whispered" not in monitored and "SQLSTATE 23505" in monitored, question
+    assert "whispered" not in Console(past, "ops").awaits("/jobs", "SQLSTATE 23505")

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::from_txn;
 use crate::gateways::Gathered;
 use crate::node::Node;
-use crate::observer::sees_work_of;
+use crate::observer::{hide_values, sees_work_of};
 use crate::state::StatementSession;
 use crate::time::to_postgres;
 use crate::{dropped_data, job_rows};
@@ -250,6 +250,11 @@ impl StatementSession {
     /// Whether the current user sees the jobs and schedules of a role.
     pub fn sees_work_of(&self, role: &str) -> bool {
         sees_work_of(&self.rights, &self.catalog.snapshot, role)
+    }
+
+    /// Takes out of a job what the current user may not see.
+    pub fn hide_values(&self, job: &mut JobStatus) {
+        hide_values(job, &self.rights, &self.catalog.snapshot);
     }
 
     /// The schedules that the current user sees.

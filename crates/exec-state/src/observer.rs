@@ -88,6 +88,20 @@ pub(crate) fn sees_work_of(rights: &Rights, catalog: &Snapshot, role: &str) -> b
     user.has_role(system::READ_ALL_STATS) || catalog.role(role).is_some_and(|role| user.has_role(role.id))
 }
 
+/// Takes the text out of a job's error if it may quote rows, unless the user has the privileges of the job's role.
+pub(crate) fn hide_values(job: &mut ::jobs::JobStatus, rights: &Rights, catalog: &Snapshot) {
+    let user = &rights.user;
+    if user.unrestricted || catalog.role(&job.user).is_some_and(|role| user.has_role(role.id)) {
+        return;
+    }
+    // Resources, operators and external systems: a monitor needs these, and they are about no row.
+    let is_about_cluster = |code: &str| ["08", "28", "40", "53", "55", "57", "58", "72"].iter().any(|class| code.starts_with(class));
+    if let Some(error) = job.error.as_mut().filter(|it| !is_about_cluster(it.code())) {
+        let message = format!("SQLSTATE {}: only role \"{}\" and superusers see the message", error.code(), job.user);
+        *error = datum::Error::new(datum::error::sqlstate::INSUFFICIENT_PRIVILEGE, message);
+    }
+}
+
 /// A role and the catalog that decides what it may see outside of a session.
 pub struct Observer {
     catalog: Arc<Snapshot>,
@@ -109,6 +123,11 @@ impl Observer {
     /// Whether it sees the statements of the sessions of a role, as in pg_stat_activity.
     pub fn sees_sessions_of(&self, role: &str) -> bool {
         sees_work_of(&self.rights, &self.catalog, role)
+    }
+
+    /// Takes out of a job what it may not see.
+    pub fn hide_values(&self, job: &mut ::jobs::JobStatus) {
+        hide_values(job, &self.rights, &self.catalog);
     }
 
     /// Whether it sees the replication slots. They have no owner: each role with REPLICATION may use all of them.

@@ -141,7 +141,8 @@ pub fn gather<'a>(
                 report.schedules = session.schedules().await?.iter().map(job_rows::schedule).collect()
             }
             Topic::Jobs => {
-                let answers = node.jobs().await;
+                let mut answers = node.jobs().await;
+                answers.found.iter_mut().flat_map(|it| &mut it.stored).for_each(|it| session.hide_values(it));
                 report.jobs = answers.found.into_iter().map(job).collect();
                 session.warn_of(&answers.missing, "its rows are missing");
             }

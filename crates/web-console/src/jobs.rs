@@ -15,6 +15,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
     let (mut all, schedules) = tokio::join!(sql.jobs(), schedules(visit));
     all.found
         .retain(|job| job.role().map_or(observer.sees_cluster(), |role| observer.sees_sessions_of(role)));
+    all.found.iter_mut().flat_map(|it| &mut it.stored).for_each(|job| observer.hide_values(job));
     let (shown, pages) = paged(&visit.query, &all.found);
     let now = sql.now();
     let columns = [

@@ -318,13 +318,15 @@ impl JobRequest {
     async fn visible_jobs(&self) -> Result<Vec<JobStatus>> {
         let mut all = self.session.node.durable_jobs.list().await.map_err(|error| from_txn(&error))?;
         all.retain(|job| self.session.sees_work_of(&job.user));
+        all.iter_mut().for_each(|job| self.session.hide_values(job));
         Ok(all)
     }
 
     /// A job of another role does not exist for a role that may not see it.
     async fn job(&self) -> Result<JobStatus> {
         let id = self.job_id()?;
-        let job = self.session.node.durable_jobs.status(id).await.map_err(|error| from_txn(&error))?;
+        let mut job = self.session.node.durable_jobs.status(id).await.map_err(|error| from_txn(&error))?;
+        self.session.hide_values(&mut job);
         if self.session.sees_work_of(&job.user) { Ok(job) } else { Err(undefined(format!("job {}", id.0))) }
     }
 

@@ -105,7 +105,11 @@ impl Session {
                 let _event = WaitEvent::begin(self.shared.clone());
                 return Ok(JobRows::Feed(Box::new(ShownFeed { feed, _event })));
             }
-            Reply::StatusWhenComplete(id) => vec![job_rows::job(&self.wait_for_job(id).await?)],
+            Reply::StatusWhenComplete(id) => {
+                let mut job = self.wait_for_job(id).await?;
+                self.statement_session().hide_values(&mut job);
+                vec![job_rows::job(&job)]
+            }
             Reply::ResultOf(id) => {
                 let job = self.wait_for_job(id).await?;
                 vec![self.result_of(job)?]
