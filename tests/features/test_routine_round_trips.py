@@ -44,6 +44,8 @@ SCHEMA = """
         ELSIF looks = 'uuid' THEN PERFORM uuidv7();
         ELSIF looks = 'sequence' THEN PERFORM nextval('ticket');
         ELSIF looks = 'name' THEN PERFORM set_config('application_name', i::text, true);
+        ELSIF looks = 'queue' THEN PERFORM pg_notification_queue_usage();
+        ELSIF looks = 'history' THEN PERFORM FROM holdfast_event_history WHERE recorded_at > now();
         ELSIF looks = 'sessions' THEN PERFORM FROM pg_stat_activity WHERE state = 'active';
         END IF;
         RETURN (SELECT cluster_logical_timestamp() FROM item WHERE id = i AND price > 0);
@@ -265,7 +267,7 @@ def test_a_query_after_the_calls_takes_its_own_snapshot(shop):
         END $$""")
 
 
-@pytest.mark.parametrize("looks", ["clock", "uuid", "sequence", "name", "sessions"])
+@pytest.mark.parametrize("looks", ["clock", "uuid", "sequence", "name", "sessions", "queue", "history"])
 def test_a_call_that_has_seen_the_present_shares_no_snapshot(shop, looks):
     """Such a call could tell that its query had missed an earlier commit."""
     with session_at(shop[1]) as far:

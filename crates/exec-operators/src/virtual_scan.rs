@@ -88,9 +88,11 @@ impl Operator for VirtualScan<'_> {
                 of_snapshot.map(|snapshot| SessionCatalog { snapshot, ..session.catalog.clone() });
             let catalog = of_snapshot.as_ref().unwrap_or(&session.catalog);
             let (objects, mut report) = (keys.select(catalog), ClusterReport::default());
-            for topic in topics {
-                // Sessions, locks and counters are those of the present (W8).
+            if !topics.is_empty() || HistoryFilter::of(self.table.id).is_some() {
+                // Sessions, locks, counters and the history are those of the present (W8).
                 cx.tx.txn.end_shared_snapshot();
+            }
+            for topic in topics {
                 view_state::gather(&session, *topic, &objects, &mut report).await?;
             }
             if let Some(mut filter) = HistoryFilter::of(self.table.id) {

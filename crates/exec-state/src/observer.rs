@@ -95,9 +95,12 @@ pub(crate) fn hide_values(job: &mut ::jobs::JobStatus, rights: &Rights, catalog:
         return;
     }
     // Resources, operators and external systems: a monitor needs these, and they are about no row.
-    let is_about_cluster = |code: &str| ["08", "28", "40", "53", "55", "57", "58", "72"].iter().any(|class| code.starts_with(class));
+    let is_about_cluster = |code: &str| {
+        ["08", "28", "40", "53", "55", "57", "58", "72"].iter().any(|class| code.starts_with(class))
+    };
     if let Some(error) = job.error.as_mut().filter(|it| !is_about_cluster(it.code())) {
-        let message = format!("SQLSTATE {}: only role \"{}\" and superusers see the message", error.code(), job.user);
+        let message =
+            format!("SQLSTATE {}: only role \"{}\" and superusers see the message", error.code(), job.user);
         *error = datum::Error::new(datum::error::sqlstate::INSUFFICIENT_PRIVILEGE, message);
     }
 }

@@ -64,6 +64,7 @@ fn pg_notify(call: &Call<'_>) -> Result<Datum> {
 
 /// Each node has its own queues.
 fn pg_notification_queue_usage(call: &Call<'_>) -> Result<Datum> {
+    call.session.note_present();
     Ok(Datum::Float8(call.session.node.channels.usage()))
 }
 

@@ -145,8 +145,10 @@ impl StatementSession {
     pub(crate) fn transaction_id(&self) -> u64 {
         let mut ids = self.shared.transaction_ids.lock();
         let id = ids.of_transaction(&self.node);
-        if let Some(open) = &mut ids.open {
+        if let Some(open) = ids.open.as_mut().filter(|open| !open.is_shown) {
             open.is_shown = true;
+            // A new id is a reading of the clock.
+            self.note_present();
         }
         id
     }
