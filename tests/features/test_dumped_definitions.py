@@ -55,8 +55,15 @@ def test_a_body_a_view_and_a_policy_name_their_schemas(session, value, expected)
     ("n IN (NULL)", "OPERATOR(tools.=) ANY", None),
     ("n NOT IN ('ada', 'bob')", "OPERATOR(tools.<>) ALL", False),
     ("n IN (SELECT 'ada'::citext)", "OPERATOR(tools.=) ANY", True),
+    ("n NOT IN (SELECT 'ada'::citext)", "OPERATOR(tools.=) ANY", False),
+    ("n BETWEEN 'a' AND CASE WHEN n LIKE 'a%' AND true THEN 'b'::citext END", "OPERATOR(tools.<=)", True),
+    ("n NOT BETWEEN SYMMETRIC 'b' AND 'a'", "OPERATOR(tools.>)", False),
+    ("n LIKE 'a' || '%' AND 1 IN (1, 2)", "OPERATOR(tools.~~)", True),
+    ("n NOT LIKE 'a!d_' ESCAPE '!'", "OPERATOR(tools.!~~)", False),
+    ("n LIKE ANY (ARRAY['a%'])", "OPERATOR(tools.~~) ANY", True),
+    ("n SIMILAR TO '(a|b)da'", "OPERATOR(tools.~)", True),
 ])
-def test_in_names_the_operator_of_citext(session, test, shown, expected):
+def test_a_predicate_names_the_operator_of_citext(session, test, shown, expected):
     """Without its schema, PostgreSQL takes the operator of text."""
     query = f"SELECT {test} AS found FROM person"
     session.execute(f"""{SCHEMA}

@@ -287,6 +287,8 @@ fn is_history_view(source: &str, token: &lexer::Token) -> bool {
 
 /// For each operator that is written as `OPERATOR(…)` or has another precedence than that: its position, and the bytes
 /// that it covers with its operands. The text has statements, a standard body or an expression.
+///
+/// `IN`, `BETWEEN` and `LIKE` count too. The span of their `AND` or `ESCAPE` begins at their first keyword.
 pub fn operator_spans(text: &str) -> Result<Vec<(ast::Pos, std::ops::Range<usize>)>> {
     let spans = |parse: fn(&mut Parser<'_>) -> Result<()>| {
         read_stored(text, |parser| {

@@ -135,6 +135,7 @@ impl Parser<'_> {
                 }
                 BETWEEN => {
                     left = self.between_suffix(left)?;
+                    self.note_operator_span(t.pos, start);
                     left = self.postfix(left)?;
                     barred = BETWEEN;
                 }
@@ -310,7 +311,9 @@ impl Parser<'_> {
                     self.eat(K::ASYMMETRIC);
                 }
                 let low = Box::new(self.expr_above(BETWEEN + 1)?);
+                let separator = self.pos();
                 self.expect(K::AND)?;
+                self.note_operator_span(separator, pos);
                 let high = Box::new(self.expr_above(BETWEEN + 1)?);
                 ExprKind::Between { expr: left, low, high, negated, symmetric }
             }
@@ -357,8 +360,13 @@ impl Parser<'_> {
                     return Ok(expr(ExprKind::AnyAll { left, op, all, right }, pos));
                 }
                 let pattern = Box::new(self.expr_above(BETWEEN + 1)?);
-                let escape =
-                    if self.eat(K::ESCAPE) { Some(Box::new(self.expr_above(BETWEEN + 1)?)) } else { None };
+                let separator = self.pos();
+                let escape = if self.eat(K::ESCAPE) {
+                    self.note_operator_span(separator, pos);
+                    Some(Box::new(self.expr_above(BETWEEN + 1)?))
+                } else {
+                    None
+                };
                 ExprKind::Like { kind, expr: left, pattern, escape, negated }
             }
             _ => return Err(self.error_at(t)),

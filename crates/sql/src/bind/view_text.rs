@@ -18,7 +18,7 @@ use smol_str::SmolStr;
 use self::auxiliaries::operator_edits;
 use self::calls::CallSite;
 use self::extents::{index_at, item_end};
-use self::member_lists::InSource;
+use self::member_predicates::Compared;
 use super::Binder;
 use super::definition::Definition;
 use super::from::without_position;
@@ -36,7 +36,7 @@ mod extents;
 mod joins;
 mod labels;
 pub(super) mod literals;
-pub(super) mod member_lists;
+mod member_predicates;
 pub(super) mod rows;
 
 /// What is renamed.
@@ -141,8 +141,8 @@ pub(crate) struct Mentions {
     operators: BTreeMap<Pos, String>,
     /// The OIDs of operators of extensions that need parentheses if they get a schema.
     member_operators: BTreeMap<Pos, DescriptorId>,
-    /// `IN` and `NOT IN` over the type of an extension.
-    member_lists: BTreeMap<Pos, (Type, InSource)>,
+    /// `IN`, `BETWEEN` and `LIKE` over the type of an extension.
+    member_predicates: BTreeMap<Pos, Compared>,
     /// The users' operators that have overloads, with the conversions of their operands.
     operands: BTreeMap<Pos, Vec<Option<calls::ArgumentCast>>>,
     /// Literals that name a user's text search configuration or dictionary.
@@ -572,7 +572,8 @@ impl<'t> ViewText<'t> {
         edits.extend(last);
         let explained = splice(self.text, all, edits);
         // A column of USING may have neither table nor cast.
-        Ok(if crate::parse::parse_query(&explained).is_ok() { explained } else { named })
+        let edited = if crate::parse::parse_query(&explained).is_ok() { explained } else { named };
+        mentions.with_member_predicates(text, edited, name)
     }
 
     /// The text as it is written, but with the names that `name` gives, and with calls that fit exactly where they are
@@ -591,7 +592,8 @@ impl<'t> ViewText<'t> {
         let prefixes = tokens.iter().filter(|token| token.is_national_prefix());
         let plain: Vec<Edit> =
             prefixes.map(|token| (token.pos as usize..token.end as usize, String::new())).collect();
-        Ok(splice(text, 0..text.len(), [first, opening, objects, literals, plain, closing, last].concat()))
+        let edits = [first, opening, objects, literals, plain, closing, last].concat();
+        mentions.with_member_predicates(text, splice(text, 0..text.len(), edits), name)
     }
 
     /// `t.a` for `a`, `(t.a)::numeric` where it is compared with a numeric, `'x'::text` for `'x'`. The operands at

@@ -10,7 +10,6 @@ use sql_eval::expr::InList;
 
 use crate::bind::Binder;
 use crate::bind::padding::PADDED_ARRAY;
-use crate::bind::view_text::member_lists::InSource;
 use crate::logical::volatile;
 use crate::parse::ast::{self, ExprKind, OpName, Pos};
 use crate::stack::{DEPTH_MAX, too_deep};
@@ -294,7 +293,7 @@ impl Binder<'_> {
                     && (known.is_empty()
                         || sql_eval::function::comparison(sql_eval::function::Comparison::Eq, ty).is_some())
                 {
-                    self.note_in(pos, ty, InSource::List);
+                    self.note_in_list(pos, ty);
                     let l = self.coerce(l, left.pos, ty)?;
                     let mut out = Vec::with_capacity(items.len());
                     let at = items.last().map_or(pos, |(_, at)| *at);

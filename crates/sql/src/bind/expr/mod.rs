@@ -67,17 +67,19 @@ impl Binder<'_> {
             ExprKind::IsNull(inner, negated) => self.null_test(inner, *negated),
             ExprKind::IsTruth(inner, truth, negated) => self.truth_test(inner, *truth, *negated),
             ExprKind::IsDistinct(left, right, negated) => self.is_distinct(left, right, *negated, pos),
-            ExprKind::Between { expr, low, high, negated, symmetric } => {
-                self.between(expr, low, high, *negated, *symmetric, pos)
-            }
-            ExprKind::Like { kind, expr, pattern, escape, negated } => {
-                self.pattern_match(*kind, expr, pattern, escape.as_deref(), *negated, pos)
-            }
+            ExprKind::Between { expr, low, high, negated, symmetric } => self
+                .between(expr, low, high, *negated, *symmetric, pos)
+                .inspect(|test| self.note_predicate(pos, test)),
+            ExprKind::Like { kind, expr, pattern, escape, negated } => self
+                .pattern_match(*kind, expr, pattern, escape.as_deref(), *negated, pos)
+                .inspect(|test| self.note_predicate(pos, test)),
             ExprKind::InList(left, list, negated) => self.in_list(left, list, *negated, pos),
             ExprKind::InQuery(left, query, negated) => self.in_query(left, query, *negated, pos),
             ExprKind::AnyAll { left, op, all, right } => match right {
                 AnyRight::Query(query) => self.any_query(left, op, *all, query, pos),
-                AnyRight::Array(array) => self.any_array(left, op, *all, array, pos),
+                AnyRight::Array(array) => {
+                    self.any_array(left, op, *all, array, pos).inspect(|test| self.note_predicate(pos, test))
+                }
             },
             ExprKind::Exists(query) => self.exists(query, pos),
             ExprKind::Subquery(query) => self.scalar_subquery(query, pos),

@@ -8,7 +8,6 @@ use sql_eval::Expr;
 
 use crate::bind::Binder;
 use crate::bind::scope::PendingSubquery;
-use crate::bind::view_text::member_lists::InSource;
 use crate::logical::{ApplyUse, ColId, Rel};
 use crate::parse::ast::{self, ExprKind, NO_POS, OpName, Pos};
 
@@ -61,12 +60,6 @@ impl Binder<'_> {
         let cols = inner.cols();
         check_width(cols.len(), lefts.len(), pos)?;
         let rights: Vec<(Expr, Pos)> = cols.iter().map(|id| (self.column(*id), NO_POS)).collect();
-        if let ([(value, _)], [(column, _)]) = (lefts.as_slice(), rights.as_slice())
-            && !matches!(left.kind, ExprKind::Row(_))
-            && [column.ty(), Type::Unknown].contains(&value.ty())
-        {
-            self.note_in(op.pos, column.ty(), InSource::Query);
-        }
         let test = if lefts.len() == 1 {
             let pairs: Vec<(Expr, Pos)> = lefts.into_iter().chain(rights).collect();
             self.written_operator(op, pairs)?
@@ -80,6 +73,7 @@ impl Binder<'_> {
             )
             .at(pos as usize));
         }
+        self.note_predicate(op.pos, &test);
         let out = self.new_col("?column?", ColumnType::plain(Type::Bool));
         self.level().pending.push(PendingSubquery { inner, kind: ApplyUse::Any { out, test, all } });
         Ok(self.column(out))

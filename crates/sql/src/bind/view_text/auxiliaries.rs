@@ -66,8 +66,7 @@ impl Mentions {
             name(*id).filter(|name| name.contains('(')).map(|name| (*pos, name.trim().to_owned()))
         };
         let operators: BTreeMap<Pos, String> = self.member_operators.iter().filter_map(qualified).collect();
-        let mut edits = operator_edits(text, tokens, &operators)?;
-        edits.extend(self.member_list_edits(tokens, name));
+        let edits = operator_edits(text, tokens, &operators)?;
         let (opening, closing): (Vec<Edit>, Vec<Edit>) =
             edits.into_iter().partition(|(_, new)| new.starts_with('('));
         Ok([opening, closing])
