@@ -35,6 +35,8 @@ pub(super) struct WriteTarget {
     pub(super) shown: Arc<TableDescriptor>,
     /// The table with the defaults that the statement uses. Those of a view replace those of its table.
     pub(super) defaults: Arc<TableDescriptor>,
+    /// The columns to which the view that the statement names gives no default. UPDATE does not look below that view.
+    pub(super) without_default: Vec<usize>,
     /// The columns that are seen, in the view's order.
     pub(super) order: Vec<usize>,
     /// The tables of a tree. Their row triggers fire.
@@ -193,6 +195,7 @@ impl Binder<'_> {
                 Ok(WriteTarget {
                     shown: table.clone(),
                     defaults: table.clone(),
+                    without_default: Vec::new(),
                     members,
                     table,
                     order,
@@ -296,6 +299,8 @@ impl Binder<'_> {
                 None => column.hidden = true,
             }
         }
+        let without_default = order.iter().zip(&view.columns).filter(|(_, seen)| seen.default.is_none());
+        target.without_default = without_default.map(|(at, _)| *at).collect();
         for (at, seen) in order.iter().zip(&view.columns).filter(|(_, seen)| seen.default.is_some()) {
             shown.columns[*at].default.clone_from(&seen.default);
             let Some(column) = Arc::make_mut(&mut target.defaults).columns.get_mut(*at) else { continue };

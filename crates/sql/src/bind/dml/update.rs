@@ -242,7 +242,7 @@ impl Binder<'_> {
             if written.has_view_default(ordinal) {
                 refuse_generated(&written.defaults.columns[ordinal])?;
             }
-            let value = self.assigned(&written.defaults, ordinal, e)?;
+            let value = self.assigned(written, ordinal, e)?;
             return self.push_assignment(table, out, ordinal, value);
         }
         let value = self.expr(e)?;
@@ -270,11 +270,14 @@ impl Binder<'_> {
         self.push_assignment(table, out, ordinal, value)
     }
 
-    fn assigned(&mut self, table: &TableDescriptor, ordinal: usize, e: &ast::Expr) -> Result<Expr> {
-        let column = &table.columns[ordinal];
+    fn assigned(&mut self, written: &WriteTarget, ordinal: usize, e: &ast::Expr) -> Result<Expr> {
+        let column = &written.defaults.columns[ordinal];
         if matches!(e.kind, ExprKind::Default) {
             return match column.generated {
                 Generated::Stored { .. } => Ok(crate::bind::call::null_of(column.ty.ty)),
+                Generated::No if written.without_default.contains(&ordinal) => {
+                    self.default_of(&catalog::ColumnDescriptor { default: None, ..column.clone() })
+                }
                 _ => self.default_of(column),
             };
         }
