@@ -105,7 +105,7 @@ fn encode_body(datum: &Datum, out: &mut Vec<u8>) -> Result<()> {
         }
         Datum::Interval(i) => out.extend_from_slice(&((i.span() as u128) ^ (1 << 127)).to_be_bytes()),
         Datum::Uuid(u) => out.extend_from_slice(u),
-        Datum::Jsonb(j) => encode_jsonb(j, true, out),
+        Datum::Jsonb(j) => encode_jsonb(j, true, &|text, out| enc::put_bytes(out, text.as_bytes()), out),
         Datum::Array(array) => {
             for item in &array.items {
                 encode(item, false, false, out)?;
@@ -472,21 +472,26 @@ fn decode_numeric(input: &mut &[u8], desc: bool) -> Decoded<Numeric> {
 
 /// PostgreSQL's order of jsonb: by kind, arrays and objects by how many they hold, then member by member; objects
 /// key and value in turn.
-fn encode_jsonb(value: &Jsonb, top: bool, out: &mut Vec<u8>) {
+pub(crate) fn encode_jsonb(
+    value: &Jsonb,
+    top: bool,
+    put_text: &impl Fn(&str, &mut Vec<u8>),
+    out: &mut Vec<u8>,
+) {
     out.push(value.order_class(top));
     match value {
         Jsonb::Null | Jsonb::Bool(_) => {}
-        Jsonb::String(s) => enc::put_bytes(out, s.as_bytes()),
+        Jsonb::String(s) => put_text(s, out),
         Jsonb::Number(n) => encode_numeric(n, out),
         Jsonb::Array(items) => {
             enc::put_u32(out, items.len() as u32);
-            items.iter().for_each(|item| encode_jsonb(item, false, out));
+            items.iter().for_each(|item| encode_jsonb(item, false, put_text, out));
         }
         Jsonb::Object(fields) => {
             enc::put_u32(out, fields.len() as u32);
             for (key, value) in fields {
-                enc::put_bytes(out, key.as_bytes());
-                encode_jsonb(value, false, out);
+                put_text(key, out);
+                encode_jsonb(value, false, put_text, out);
             }
         }
     }

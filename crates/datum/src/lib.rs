@@ -31,6 +31,7 @@ pub mod interrupt;
 pub mod json;
 pub mod key;
 pub mod numeric;
+pub mod order_key;
 pub mod partition_hash;
 mod planner_settings;
 pub mod planted;

@@ -152,6 +152,7 @@ impl Binder<'_> {
             if ordered_set || call.distinct {
                 self.refuse_order_by_image(item, if ordered_set { "WITHIN GROUP" } else { "DISTINCT" })?;
             }
+            self.note_sorted(&bound);
             // There the keys are also the arguments.
             let bound = if ordered_set || call.distinct { bound } else { self.sorted_value(bound, item) };
             order_by.push((bound, item.desc, item.nulls_first.unwrap_or(item.desc)));

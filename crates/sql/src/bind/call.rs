@@ -53,7 +53,8 @@ impl Binder<'_> {
             out.push(self.coerce(expr, pos, *ty)?);
         }
         let ty = result_type(function.ret, function.args, &wanted);
-        Ok(self.ignoring_padding(self.with_semantics(Expr::Call { function, args: out, ty })))
+        let call = self.with_semantics(Expr::Call { function, args: out, ty });
+        Ok(self.by_order_keys(self.ignoring_padding(call)))
     }
 
     /// A function of pg_catalog that SQL has a syntax of its own for.

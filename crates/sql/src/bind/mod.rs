@@ -47,6 +47,7 @@ pub(crate) mod messages;
 mod mistakes;
 mod named_arguments;
 pub(crate) mod nested;
+mod order_keys;
 mod padding;
 pub(crate) mod past_lookups;
 pub(crate) mod plan_pins;

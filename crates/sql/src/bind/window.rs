@@ -192,6 +192,7 @@ impl Binder<'_> {
             let bound = self.in_clause(Clause::WindowOrder, |b| b.expr(&item.expr))?;
             let expr = self.resolve_unknown(bound)?;
             self.check_ordering_operator(&expr, item)?;
+            self.note_sorted(&expr);
             let expr = self.sorted_value(expr, item);
             order.push(SortKey { expr, desc: item.desc, nulls_first: item.nulls_first.unwrap_or(item.desc) });
         }

@@ -12,6 +12,7 @@ use sql_eval::{Expr, routine};
 use super::derivation::{Derivation, Purpose};
 use super::{Lowering, domain_collation, indeterminate};
 use crate::bind::expr::repeated::is_large;
+use crate::bind::order_keys;
 use crate::logical::{same_expr, volatile};
 use crate::stack::with_stack;
 
@@ -60,6 +61,13 @@ impl Lowering<'_> {
             return Ok(());
         }
         inputs.drain(..routine::HEADER.min(inputs.len()));
+        // A user's aggregate gets its arguments as the fields of an array of rows.
+        let callee = routine::parts(args).and_then(|(id, ..)| self.catalog.routine_by_id(DescriptorId(id)));
+        if callee.is_some_and(|callee| callee.aggregate.is_some())
+            && let Some(Derivation::Fields(fields)) = inputs.last().cloned()
+        {
+            *inputs = fields.to_vec();
+        }
         let is_plain = |own: &Collation| {
             own.is_default()
                 || (self.default.is_none() && own.is_bytewise() && own.rules().case().is_simple())
@@ -86,6 +94,9 @@ impl Lowering<'_> {
             _ => read,
         };
         let order = self.key_order(e.ty(), &derivation, purpose)?;
+        if purpose == Purpose::Order && order_keys::needs_key(e, self.default) {
+            *e = order_keys::key_of(e.clone(), self.default);
+        }
         Ok(order.map(|order| *e = order.key(e.clone())).is_some())
     }
 

@@ -40,7 +40,7 @@ impl Binder<'_> {
             )
             .at(pos as usize));
         }
-        Ok(Expr::MinMax { greatest, args, ty })
+        Ok(self.by_order_keys(Expr::MinMax { greatest, args, ty }))
     }
 
     pub(super) fn null_if(&mut self, a: &ast::Expr, b: &ast::Expr, pos: Pos) -> Result<Expr> {

@@ -77,9 +77,10 @@ impl Binder<'_> {
             ExprKind::InQuery(left, query, negated) => self.in_query(left, query, *negated, pos),
             ExprKind::AnyAll { left, op, all, right } => match right {
                 AnyRight::Query(query) => self.any_query(left, op, *all, query, pos),
-                AnyRight::Array(array) => {
-                    self.any_array(left, op, *all, array, pos).inspect(|test| self.note_predicate(pos, test))
-                }
+                AnyRight::Array(array) => self
+                    .any_array(left, op, *all, array, pos)
+                    .map(|test| self.by_order_keys(test))
+                    .inspect(|test| self.note_predicate(pos, test)),
             },
             ExprKind::Exists(query) => self.exists(query, pos),
             ExprKind::Subquery(query) => self.scalar_subquery(query, pos),

@@ -107,7 +107,7 @@ impl Binder<'_> {
         Ok(items.len() - 1)
     }
 
-    pub(in crate::bind) fn sort_key(&self, expr: Expr, item: &OrderItem) -> Result<SortKey> {
+    pub(in crate::bind) fn sort_key(&mut self, expr: Expr, item: &OrderItem) -> Result<SortKey> {
         let ty = expr.ty();
         if !matches!(ty, Type::Unknown | Type::Record) && function::comparison(Comparison::Lt, ty).is_none() {
             return Err(Error::new(
@@ -118,6 +118,7 @@ impl Binder<'_> {
             .at(item.expr.pos as usize));
         }
         self.check_ordering_operator(&expr, item)?;
+        self.note_sorted(&expr);
         let expr = self.sorted_value(expr, item);
         Ok(SortKey { expr, desc: item.desc, nulls_first: item.nulls_first.unwrap_or(item.desc) })
     }
