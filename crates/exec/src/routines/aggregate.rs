@@ -11,7 +11,13 @@ pub(super) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result
     let session = frame.session();
     let routine =
         session.catalog.snapshot.present_routine(call.routine.id).unwrap_or_else(|| call.routine.clone());
-    let steps = sql::bind_aggregate(&routine, &call.types, &session.catalog, &session.bind_context(&[]))?;
+    let steps = sql::bind_aggregate(
+        &routine,
+        &call.types,
+        call.collation,
+        &session.catalog,
+        &session.bind_context(&[]),
+    )?;
     let mut state = frame.eval(&steps.initial, &[]).await?;
     let mut has_state = !state.is_null();
     let rows = call.args.last().and_then(Datum::as_array).map_or(&[][..], |array| &array.items);

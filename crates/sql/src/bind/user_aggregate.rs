@@ -10,9 +10,11 @@ use catalog::{
     Aggregate, CatalogView, DescriptorId, Language, Mode, Polymorphic, RoutineDescriptor, RoutineKind,
     RoutineType, SupportFunction,
 };
+use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{Datum, Error, Result, Type};
+use sql_eval::collation::calls;
 use sql_eval::{Expr, routine};
 
 use super::Binder;
@@ -40,13 +42,14 @@ pub struct AggregateSteps {
     pub finish: Expr,
 }
 
-/// Binds the parts of an aggregate for arguments of these types.
+/// Binds the parts of an aggregate for arguments of these types and this collation.
 ///
 /// # Errors
 /// 42883 if its functions do not take these types.
 pub fn bind_aggregate(
     routine: &RoutineDescriptor,
     types: &[Type],
+    collation: Option<Collation>,
     catalog: &dyn CatalogView,
     context: &BindContext<'_>,
 ) -> Result<AggregateSteps> {
@@ -63,9 +66,20 @@ pub fn bind_aggregate(
     let mut binder = Binder::new(catalog, context, Arc::from(""));
     binder.stored_text = true;
     binder.path = Some(binder.policy_path());
-    binder
+    let steps = binder
         .aggregate_steps(routine, aggregate, (transition.as_slice(), finish.as_deref()), types)
-        .map_err(without_position)
+        .map_err(without_position)?;
+    binder.names_collation |= collation.is_some();
+    let transition = binder.evaluated(with_collated_parameters(&steps.transition, collation), [])?;
+    let finish = binder.evaluated(with_collated_parameters(&steps.finish, collation), [])?;
+    Ok(AggregateSteps { transition, finish, ..steps })
+}
+
+fn with_collated_parameters(step: &Expr, collation: Option<Collation>) -> Expr {
+    match (step, collation) {
+        (Expr::Param(_, ty), Some(own)) if ty.is_collatable() => calls::collated(step.clone(), own, false),
+        _ => step.map_children(&mut |part| with_collated_parameters(part, collation)),
+    }
 }
 
 fn named(text: &str, pos: Pos) -> Name {

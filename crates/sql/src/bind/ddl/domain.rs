@@ -5,11 +5,15 @@ use std::sync::Arc;
 use catalog::{CheckDescriptor, DescriptorId, DomainDescriptor, TypeDescriptor};
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
+use smol_str::SmolStr;
+use sql_eval::Expr;
+use sql_eval::collation::calls;
 
 use super::names::full;
 use crate::bind::Binder;
 use crate::bind::scope::Clause;
 use crate::bind::table::DOMAIN_VALUE;
+use crate::logical::same_expr;
 use crate::parse::ast::{self, ColumnConstraintKind as Kind, ExprKind, Name};
 use crate::statement::{AlterDomain, AlterType, CommentObject, Statement};
 
@@ -113,15 +117,32 @@ impl Binder<'_> {
         Ok((!matches!(e.kind, ExprKind::Null)).then_some(text))
     }
 
+    /// `VALUE` has the collation of the domain below. Stored checks are bound without it, so the text names it if it
+    /// has an effect.
+    fn domain_check_text(&mut self, e: &ast::Expr, base: ColumnType) -> Result<String> {
+        let value = |collation| [(SmolStr::new(DOMAIN_VALUE), base.collated(collation))];
+        let plain = self.check_text("", &value(None), e, Clause::Check, "CHECK")?;
+        let below = base.domain().and_then(|oid| self.catalog.type_by_id(DescriptorId(oid)));
+        let Some(collation) = below.and_then(|below| below.domain()?.base.collation) else {
+            return Ok(plain.text);
+        };
+        let collated = self.check_text("", &value(Some(collation)), e, Clause::Check, "CHECK")?.expr;
+        if same_expr(&plain.expr, &collated) {
+            return Ok(plain.text);
+        }
+        let named = |at: u32| Some(calls::collated(Expr::Column(at, base.ty), collation, true));
+        let written = calls::as_written(&collated).unwrap_or(&collated).replace_columns(&named);
+        let bound = self.evaluated(written, [base.collated(None)])?;
+        Ok(self.bound_text(bound, &value(None)).text)
+    }
+
     fn domain_check(
         &mut self,
         name: Option<&Name>,
         e: &ast::Expr,
         base: ColumnType,
     ) -> Result<CheckDescriptor> {
-        let bound =
-            self.check_text("", &[(DOMAIN_VALUE.into(), base.collated(None))], e, Clause::Check, "CHECK");
-        let expr = bound.map_err(crate::bind::from::without_position)?.text;
+        let expr = self.domain_check_text(e, base).map_err(crate::bind::from::without_position)?;
         let name = name.map_or_else(String::new, |name| name.text.to_string());
         Ok(CheckDescriptor {
             oid: DescriptorId(0),
