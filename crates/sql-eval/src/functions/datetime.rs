@@ -8,7 +8,7 @@ use datum::value::Datum;
 use datum::{format, get};
 
 use crate::expr::EvalContext;
-use crate::functions::scalars;
+use crate::functions::{locales, scalars};
 
 const DAY: i64 = 86_400_000_000;
 
@@ -95,15 +95,15 @@ scalars! {
     make_timestamptz_at_timezone(y: i4, mo: i4, d: i4, h: i4, m: i4, s: f8, zone: txt) => datetime::make_timestamp(y, mo, d, h, m, s).and_then(|t| sane_zone(zone)?.to_utc(t)).map(tstz);
     make_interval(y: i4, mo: i4, w: i4, d: i4, h: i4, m: i4, s: f8) => Interval::make(y, mo, w, d, h, m, s);
 
-    timestamp_to_char(t: timestamp, f: txt) => format::timestamp_to_char(t, f);
-    timestamptz_to_char[ctx](t: timestamptz, f: txt) => format::timestamptz_to_char(t, f, ctx.settings());
+    timestamp_to_char[ctx](t: timestamp, f: txt) => locales::check_dates(f, ctx).and_then(|()| format::timestamp_to_char(t, f));
+    timestamptz_to_char[ctx](t: timestamptz, f: txt) => locales::check_dates(f, ctx).and_then(|()| format::timestamptz_to_char(t, f, ctx.settings()));
     interval_to_char(i: interval, f: txt) => format::interval_to_char(i, f);
-    int4_to_char(n: i4, f: txt) => format::int_to_char(i64::from(n), f);
-    int8_to_char(n: i8, f: txt) => format::int_to_char(n, f);
-    float4_to_char(x: f4, f: txt) => format::real_to_char(x, f);
-    float8_to_char(x: f8, f: txt) => format::float_to_char(x, f);
-    numeric_to_char(x: num, f: txt) => format::numeric_to_char(x, f);
-    numeric_to_number(s: txt, f: txt) => format::to_number(s, f);
+    int4_to_char[ctx](n: i4, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::int_to_char(i64::from(n), f));
+    int8_to_char[ctx](n: i8, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::int_to_char(n, f));
+    float4_to_char[ctx](x: f4, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::real_to_char(x, f));
+    float8_to_char[ctx](x: f8, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::float_to_char(x, f));
+    numeric_to_char[ctx](x: num, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::numeric_to_char(x, f));
+    numeric_to_number[ctx](s: txt, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::to_number(s, f));
     to_date(s: txt, f: txt) => format::to_date(s, f).map(Datum::Date);
     to_timestamp[ctx](s: txt, f: txt) => format::to_timestamp(s, f, ctx.settings()).map(tstz);
     float8_timestamptz(x: f8) => datetime::timestamptz_from_epoch(x).map(tstz);

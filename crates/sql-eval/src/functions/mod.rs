@@ -29,6 +29,7 @@ pub(crate) mod json;
 pub(crate) mod json_build;
 pub(crate) mod json_text;
 pub(crate) mod large_objects;
+mod locales;
 pub(crate) mod math;
 pub(crate) mod misc;
 pub(crate) mod pattern;
