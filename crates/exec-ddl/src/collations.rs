@@ -309,10 +309,18 @@ impl Ddl<'_> {
     /// Before a descriptor is written: a key that names no collation has that of its column. A column gets another
     /// collation only while its table is rewritten.
     pub(super) fn settle_collations(&self, table: &mut TableDescriptor) -> Result<()> {
-        let TableDescriptor { columns, indexes, database, .. } = table;
-        if *database != self.database() {
+        if table.database != self.database() {
             return Ok(());
         }
+        // A table of an earlier release keeps such a key, also in a dump.
+        if has_padded_unique_key(table)
+            && !self.catalog().table_by_id(table.id).is_some_and(|old| has_padded_unique_key(old))
+            && self.shared.settings().is_on("check_function_bodies")
+        {
+            let error = Error::unsupported("a unique key of the type bpchar[] without a length");
+            return Err(error.hint("Use character(n)[] or text[]."));
+        }
+        let TableDescriptor { columns, indexes, .. } = table;
         let default = self.state.session.catalog.default_collation();
         for index in indexes {
             for at in 0..index.keys.len() {
@@ -398,6 +406,15 @@ pub(super) fn derive(keys: &mut KeyCollations, at: usize, ty: Type, own: Option<
         keys.set(at, key);
     }
     Ok(())
+}
+
+/// Whether a unique key has a column of `bpchar[]`. Its entries tell `{a}` from `{"a "}`, which are equal.
+fn has_padded_unique_key(table: &TableDescriptor) -> bool {
+    let is_padded = |column: &&ColumnDescriptor| column.ty.has_any_padding() && column.ty.ty != Type::Bpchar;
+    table.columns.iter().filter(is_padded).any(|column| {
+        let mut keys = table.indexes.iter().filter(|index| index.unique).flat_map(|index| &index.keys);
+        keys.any(|key| matches!(key.what, IndexKeyKind::Column(id) if id == column.id))
+    })
 }
 
 /// Refuses a key whose entries could not tell which values are equal.
