@@ -52,3 +52,10 @@ def test_a_unique_key_of_arrays_needs_a_length(session):
     # The dump of an earlier release loads, and its table can be changed.
     session.execute("SET check_function_bodies = off; CREATE UNIQUE INDEX ON route (free); RESET ALL")
     session.execute("ALTER TABLE route ADD note text")
+
+
+@pytest.mark.parametrize("call", ["array_agg(DISTINCT w ORDER BY w USING ~<~)", "mode() WITHIN GROUP (ORDER BY w USING ~<~)"])
+def test_the_order_of_bytes_is_refused_where_a_collation_would_apply(session, call):
+    session.execute(f"SELECT {call} FROM (VALUES ('a'), ('B')) v (w)")
+    with pytest.raises(psycopg.errors.FeatureNotSupported):
+        session.execute(f"""SELECT {call} FROM (VALUES ('a' COLLATE "de-x-icu"), ('B')) v (w)""")

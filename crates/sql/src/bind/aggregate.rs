@@ -151,6 +151,10 @@ impl Binder<'_> {
             self.check_ordering_operator(&bound, item)?;
             if ordered_set || call.distinct {
                 self.refuse_order_by_image(item, if ordered_set { "WITHIN GROUP" } else { "DISTINCT" })?;
+                if self.ignores_collation(&bound, item) {
+                    let what = "USING ~<~ or ~>~ with a collation in DISTINCT or WITHIN GROUP";
+                    self.refuse_mistake(Error::unsupported(what).hint("Use COLLATE \"C\" without USING."))?;
+                }
             }
             self.note_sorted(&bound);
             // There the keys are also the arguments.

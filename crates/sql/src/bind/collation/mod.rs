@@ -220,13 +220,16 @@ impl Binder<'_> {
 
     /// What an item of ORDER BY sorts by. `USING ~<~` and `~>~` compare bytes in each collation.
     pub(super) fn sorted_value(&self, value: Expr, item: &ast::OrderItem) -> Expr {
-        let is_bytewise = item.using.as_ref().is_some_and(|op| op.symbol.starts_with('~'));
         match Collation::of_type(Type::Name) {
-            Some(bytes) if is_bytewise && value.ty().is_collatable() && self.uses_collations() => {
-                calls::collated(value, bytes, false)
-            }
+            Some(bytes) if self.ignores_collation(&value, item) => calls::collated(value, bytes, false),
             _ => super::row_images::ordered_image(value, item),
         }
+    }
+
+    /// Whether an item of ORDER BY compares the bytes of a value that may have another order.
+    pub(super) fn ignores_collation(&self, value: &Expr, item: &ast::OrderItem) -> bool {
+        let is_bytewise = item.using.as_ref().is_some_and(|op| op.symbol.starts_with('~'));
+        is_bytewise && value.ty().is_collatable() && self.uses_collations()
     }
 
     /// Gives the types of a query's columns their collations, for a table or a view with these columns. `unknown` is
