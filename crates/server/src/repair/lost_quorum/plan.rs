@@ -78,12 +78,14 @@ struct SurvivingRange<'a> {
 /// Why the cluster cannot be recovered.
 pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
     let all = || survivors.values().flatten().map(|replica| &replica.descriptor);
+    // Guests have their ids from the same counter as Raft groups.
+    let ids = all().flat_map(RangeDescriptor::each_range).map(|range| range.range_id().0);
     let mut plan = Plan {
         kept: Vec::new(),
         empty: Vec::new(),
         untouched: 0,
         generation: all().map(|range| range.generation).max().unwrap_or(0) + 1,
-        next_range: GroupId(all().map(|range| range.id.0).max().unwrap_or(0) + RANGE_IDS_SKIPPED),
+        next_range: GroupId(ids.max().unwrap_or(0) + RANGE_IDS_SKIPPED),
     };
     let (ranges, ended) = choose(survivors);
     let parts = sort_out(ranges.iter().map(|range| range.descriptor).chain(ended.iter().copied())).0;

@@ -119,6 +119,9 @@ fn a_raft_group_keeps_the_ranges_that_no_newer_one_has() {
     assert_eq!(kept(vec![replica(3, "cm", "289", (1, 2))]), [(1, vec![1]), (2, vec![3, 2, 4])]);
     assert_eq!(kept(vec![replica(5, "cm", "289", (1, 4))]), [(1, vec![1]), (5, vec![5]), (2, vec![2, 4])]);
     assert_eq!(kept(vec![replica(5, "mp", "289", (1, 4))]), [(1, vec![1]), (5, vec![5])]);
+    // The highest id is that of a guest.
+    let alone = Survivors::from([(NodeId(1), vec![first(), group.clone()])]);
+    assert_eq!(plan(&alone).unwrap().next_range, GroupId(4 + RANGE_IDS_SKIPPED));
 }
 
 #[test]
