@@ -159,7 +159,7 @@ impl Splitter {
         {
             // From the right, so that each of them is a split of this range.
             for at in zones.boundaries_in(&range.span).into_iter().rev() {
-                self.split(range.id.home_range(), at, "another zone configuration begins".to_owned()).await?;
+                self.split(range.range_id(), at, "another zone configuration begins".to_owned()).await?;
             }
         }
         Ok(())
