@@ -139,7 +139,7 @@ impl Splitter {
             }
             let size = self.store.size(group)?;
             if size > bytes_max {
-                self.split_by_size(group.home_range(), rows, size, bytes_max).await?;
+                self.split_by_size(group, group.home_range(), rows, size, bytes_max).await?;
             } else if self.is_busy(&load) {
                 self.split_by_load(group, &rows, &load).await?;
             } else if costliest == Some(group) {
@@ -159,7 +159,8 @@ impl Splitter {
         {
             // From the right, so that each of them is a split of this range.
             for at in zones.boundaries_in(&range.span).into_iter().rev() {
-                self.split(range.range_id(), at, "another zone configuration begins".to_owned()).await?;
+                self.split(range.id, range.range_id(), at, "another zone configuration begins".to_owned())
+                    .await?;
             }
         }
         Ok(())
@@ -198,7 +199,7 @@ impl Splitter {
         for range in group.each_range().collect::<Vec<_>>() {
             let size = self.store.size_of(group.id, std::slice::from_ref(&range.span))?;
             if size > bytes_max && !self.unsuitable.contains_key(&range.range_id()) {
-                self.split_by_size(range.range_id(), range.span, size, bytes_max).await?;
+                self.split_by_size(group.id, range.range_id(), range.span, size, bytes_max).await?;
             }
         }
         Ok(())
@@ -206,26 +207,32 @@ impl Splitter {
 
     async fn split_by_size(
         &mut self,
+        group: GroupId,
         range: RangeId,
         rows: Span,
         size: u64,
         bytes_max: u64,
     ) -> Result<(), KvError> {
-        let middle = self.store.split_key_by_size(range.founded_group(), rows.clone()).await?;
+        let middle = self.store.split_key_by_size(group, rows.clone()).await?;
         let at = middle.and_then(|at| shards::split_by_size(at, &rows, size, bytes_max));
         let Some(at) = at.and_then(|at| system_keys::boundary(&rows, at)) else {
             self.unsuitable.insert(range, Instant::now());
             return Ok(());
         };
-        self.split(range, at, format!("larger than {} MiB", bytes_max >> 20)).await
+        self.split(group, range, at, format!("larger than {} MiB", bytes_max >> 20)).await
     }
 
     async fn split_by_load(&mut self, group: GroupId, rows: &Span, load: &RangeLoad) -> Result<(), KvError> {
         match self.store.split_key_by_load(group, rows) {
             Ok(at) => match system_keys::boundary(rows, shards::align(at, rows)) {
                 Some(at) => {
-                    self.split(group.home_range(), at, format!("{:.0} requests per second", load.requests))
-                        .await
+                    self.split(
+                        group,
+                        group.home_range(),
+                        at,
+                        format!("{:.0} requests per second", load.requests),
+                    )
+                    .await
                 }
                 None => Ok(()),
             },
@@ -240,11 +247,16 @@ impl Splitter {
         }
     }
 
-    async fn split(&mut self, range: RangeId, at: Key, reason: String) -> Result<(), KvError> {
+    async fn split(
+        &mut self,
+        group: GroupId,
+        range: RangeId,
+        at: Key,
+        reason: String,
+    ) -> Result<(), KvError> {
         divide(&self.store, &self.ranges, &self.overview, range, Cut::At(at), reason).await?;
         base::sometimes!("a range was split automatically");
-        // A guest has no replica of its own, so after its split the group keeps its load.
-        self.store.reset_load(range.founded_group());
+        self.store.reset_load(group);
         self.checked = None;
         Ok(())
     }
