@@ -14,6 +14,7 @@ from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 from grpc_health.v1.health_pb2_grpc import HealthStub
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 from harness import Certs, eventually, holdfast
+from psycopg.rows import dict_row
 
 ADMIN = "holdfast.admin.v1.Admin"
 SERVING = HealthCheckResponse.SERVING
@@ -206,6 +207,24 @@ def test_the_command_line_needs_either_the_api_or_ask(cluster, connect, service)
         finally:
             proxy.stop(None).wait()
     assert node.await_exit() == 0
+
+
+@pytest.mark.long
+def test_a_check_names_each_range_of_a_raft_group(cluster, connect):
+    (node,) = cluster()
+    api, session = Api(connect(node)), node.connect(row_factory=dict_row)
+    for table in ("head", "line"):
+        session.execute(f"CREATE TABLE {table} (k uuid PRIMARY KEY DEFAULT gen_random_uuid())")
+        session.execute(f"ALTER TABLE {table} SPLIT AT VALUES ('00000000-0000-0000-0000-000000000000')")
+
+    def share_a_group():
+        for _ in range(50):
+            session.execute("INSERT INTO head DEFAULT VALUES; INSERT INTO line DEFAULT VALUES")
+        groups = [row["raft_group"] for row in session.execute("SHOW RANGES WITH DETAILS").fetchall()]
+        return len(set(groups)) < len(groups)
+
+    eventually(share_a_group, seconds=120)
+    assert [check.range_id for check in api("CheckReplicas")] == [each.range_id for each in api("ListRanges")]
 
 
 @pytest.mark.long

@@ -2,7 +2,7 @@
 
 use base::NodeId;
 use base::version::Version;
-use proto::{RangeMode, RangeStatus};
+use proto::{RangeDescriptor, RangeMode, RangeStatus};
 use rpc::{Condition, Versions};
 use server::membership::join_service::NodeStatus;
 use server::membership::upgrade::VersionReport;
@@ -76,7 +76,12 @@ pub(crate) fn range(status: RangeStatus) -> pb::Range {
     }
 }
 
-pub(crate) fn range_check(report: RangeReport) -> pb::RangeCheck {
+/// A report names only the Raft group. The id of the range is looked up in `ranges`, which are in key order.
+pub(crate) fn range_check(report: RangeReport, ranges: &[RangeStatus]) -> pb::RangeCheck {
+    let begun = ranges.partition_point(|range| range.descriptor.span.start <= report.span.start);
+    let range = ranges[..begun].last().map(|range| &range.descriptor);
+    let range = range.filter(|range| range.id == report.range && range.span.overlaps(&report.span));
+    let range_id = range.map_or(report.range.home_range(), RangeDescriptor::range_id);
     let replicas =
         report.replicas.iter().zip(report.lines(true)).map(|(replica, description)| pb::ReplicaCheck {
             node_id: replica.node.0,
@@ -85,7 +90,7 @@ pub(crate) fn range_check(report: RangeReport) -> pb::RangeCheck {
             description,
         });
     pb::RangeCheck {
-        range_id: report.range.0,
+        range_id: range_id.0,
         start_key: report.span.start.as_bytes().to_vec(),
         end_key: report.span.end.as_bytes().to_vec(),
         verdict: verdict(report.verdict()).into(),

@@ -108,7 +108,14 @@ impl Respondent {
             other => return Err(unexpected(&other)),
         };
         let next = reports.last().ok_or_else(|| Error::Unexpected("no ranges".to_owned()))?.span.end.clone();
-        let checks = reports.into_iter().map(convert::range_check).map(Ok::<_, Error>);
+        let ranges = match &self {
+            // A failure must not hide the verdicts. They then have the id of the home range.
+            Respondent::Local(calls) => calls.ranges().await.unwrap_or_default(),
+            // A node that is older than the API has one range in each Raft group.
+            Respondent::Remote { .. } => Vec::new(),
+        };
+        let checks = reports.into_iter().map(move |report| convert::range_check(report, &ranges));
+        let checks = checks.map(Ok::<_, Error>);
         let checks: Results<pb::RangeCheck> = Box::pin(stream::iter(checks));
         Ok(Some((checks, next)))
     }
