@@ -113,9 +113,9 @@ def test_a_stored_call_through_defaults_gets_no_rights_of_its_callers(secure_nod
     secure_node.sql("CREATE DATABASE through_defaults")
     with psycopg.connect(secure_node.url("through_defaults"), autocommit=True) as root:
         root.execute(f"""CREATE FUNCTION soundex({params}) {OWN}; ALTER FUNCTION soundex OWNER TO ann;
-            CREATE TABLE t (code text DEFAULT soundex('Anne')); CREATE VIEW v AS SELECT soundex('Anne');
-            GRANT ALL ON t, v TO ann; CREATE EXTENSION fuzzystrmatch""")
-        stored = ["INSERT INTO t DEFAULT VALUES RETURNING code", "TABLE v"]
+            CREATE TABLE t (code text DEFAULT soundex('Anne')); CREATE TABLE c (code text CHECK (soundex(code) = 'own'));
+            GRANT ALL ON t, c TO ann; CREATE EXTENSION fuzzystrmatch""")
+        stored = ["INSERT INTO t DEFAULT VALUES RETURNING code", "INSERT INTO c VALUES ('own') RETURNING code"]
         for statement in stored:
             with pytest.raises(psycopg.errors.DuplicateFunction, match='of role "ann"'):
                 root.execute(statement)
@@ -123,3 +123,9 @@ def test_a_stored_call_through_defaults_gets_no_rights_of_its_callers(secure_nod
         root.execute("SET ROLE ann")
         assert [value(root, statement) for statement in stored] == ["own", "own"]
     secure_node.sql("DROP DATABASE through_defaults WITH (FORCE)")
+
+
+def test_an_index_on_a_function_with_the_name_of_a_member_elsewhere_serves_queries(db):
+    db.execute("""CREATE FUNCTION other.soundex(text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN lower($1); END';
+        CREATE TABLE t (name text); CREATE UNIQUE INDEX ON t (other.soundex(name)); INSERT INTO t VALUES ('Anne')""")
+    assert db.execute("INSERT INTO t VALUES ('ANNE') ON CONFLICT (other.soundex(name)) DO NOTHING").rowcount == 0

@@ -98,11 +98,13 @@ impl Binder<'_> {
     /// Whether version 0.5.0 may have chosen this routine for a call of a member. `has_id`: the text names it by its id,
     /// and then no longer tells which arguments its author has written.
     pub(super) fn is_doubtful(&self, overload: &Overload, has_id: bool) -> bool {
+        // A marked call differs from that in a query, so an index on it would serve none.
+        let is_there = |extension: &'static Extension| is_beside(&overload.routine, extension, self.catalog);
         match has_id {
-            true => hidden_extensions(&overload.routine).next().is_some(),
+            true => hidden_extensions(&overload.routine).any(is_there),
             false => {
                 self.own_definition().is_some()
-                    && with_function(&overload.routine.name, &overload.declared).is_some()
+                    && with_function(&overload.routine.name, &overload.declared).is_some_and(is_there)
             }
         }
     }
