@@ -5,7 +5,7 @@ CREATE VIEW near AS SELECT size, origin, urgency, id FROM note;
 CREATE VIEW far AS SELECT * FROM near;
 ALTER VIEW near ALTER origin SET DEFAULT 'near';
 ALTER VIEW far ALTER size SET DEFAULT 2;
-INSERT INTO far (id) VALUES (1), (2), (3);
+INSERT INTO note (id) VALUES (1), (2), (3);
 UPDATE near SET origin = DEFAULT, size = DEFAULT, urgency = DEFAULT WHERE id = 1;
 UPDATE far SET (origin, size) = (DEFAULT, DEFAULT) WHERE id = 2;
 INSERT INTO near (id) VALUES (3) ON CONFLICT (id) DO UPDATE SET size = DEFAULT;
