@@ -301,6 +301,7 @@ impl Binder<'_> {
         }
         let without_default = order.iter().zip(&view.columns).filter(|(_, seen)| seen.default.is_none());
         target.without_default = without_default.map(|(at, _)| *at).collect();
+        self.prefer_domain_defaults(&mut target);
         for (at, seen) in order.iter().zip(&view.columns).filter(|(_, seen)| seen.default.is_some()) {
             shown.columns[*at].default.clone_from(&seen.default);
             let Some(column) = Arc::make_mut(&mut target.defaults).columns.get_mut(*at) else { continue };
@@ -320,6 +321,18 @@ impl Binder<'_> {
         let own_id = |at| Some(view.columns.get(order.iter().position(|o| *o == at)?)?.id);
         target.uses.push((used, (0..shown.columns.len()).map(own_id).collect()));
         Ok(WriteTarget { shown: Arc::new(shown), order, schema, ..target })
+    }
+
+    /// A column of a view that has no default takes that of its domain, before any of the relation below.
+    fn prefer_domain_defaults(&self, target: &mut WriteTarget) {
+        for at in &target.without_default {
+            let Some(column) = target.defaults.columns.get(*at) else { continue };
+            let ty = column.ty.domain().and_then(|oid| self.catalog.type_by_id(DescriptorId(oid)));
+            let has_default = ty.is_some_and(|ty| ty.domain().is_some_and(|own| own.default.is_some()));
+            if has_default && column.generated == catalog::Generated::No {
+                Arc::make_mut(&mut target.defaults).columns[*at].default = None;
+            }
+        }
     }
 
     /// Records that a statement needs a privilege on these columns of its target.
