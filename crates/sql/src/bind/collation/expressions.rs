@@ -211,9 +211,13 @@ impl Lowering<'_> {
         if call.function.is_hypothetical() {
             for ((arg, (sorted, ..)), input) in call.args.iter_mut().zip(&mut call.order_by).zip(inputs) {
                 let both = [input, self.lower(sorted)?];
-                if let Some(order) =
-                    self.key_order(sorted.ty(), &self.of_result(sorted.ty(), &both)?, Purpose::Order)?
-                {
+                let order =
+                    self.key_order(sorted.ty(), &self.of_result(sorted.ty(), &both)?, Purpose::Order)?;
+                if order_keys::needs_key(sorted, self.default) {
+                    *arg = order_keys::key_of(arg.clone(), self.default);
+                    *sorted = order_keys::key_of(sorted.clone(), self.default);
+                }
+                if let Some(order) = order {
                     (*arg, *sorted) = (order.key(arg.clone()), order.key(sorted.clone()));
                 }
             }

@@ -1,5 +1,6 @@
 //! ORDER BY and LIMIT.
 
+use datum::builtin::Builtin;
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use sql_eval::Expr;
@@ -109,7 +110,9 @@ impl Binder<'_> {
 
     pub(in crate::bind) fn sort_key(&mut self, expr: Expr, item: &OrderItem) -> Result<SortKey> {
         let ty = expr.ty();
-        if !matches!(ty, Type::Unknown | Type::Record) && function::comparison(Comparison::Lt, ty).is_none() {
+        // An hstore has an order, but no `<`.
+        let is_ordered = matches!(ty, Type::Unknown | Type::Record | Type::Builtin(Builtin::Hstore));
+        if !is_ordered && function::comparison(Comparison::Lt, ty).is_none() {
             return Err(Error::new(
                 sqlstate::UNDEFINED_FUNCTION,
                 format!("could not identify an ordering operator for type {ty}"),
