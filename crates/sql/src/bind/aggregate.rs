@@ -2,7 +2,7 @@
 
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
-use sql_eval::aggregate::AggregateCall;
+use sql_eval::aggregate::{AggregateCall, AggregateKind};
 use sql_eval::{Expr, function};
 
 use super::Binder;
@@ -241,6 +241,17 @@ impl Binder<'_> {
                     .at(item.expr.pos as usize));
                 }
             }
+        }
+        // DISTINCT sorts the values too. A volatile one would differ from its sort key.
+        if call.distinct
+            && order_by.is_empty()
+            && function.kind != AggregateKind::Count
+            && let [only] = bound.as_slice()
+            && self.compares_by_key(only)
+            && !volatile(only)
+        {
+            self.note_sorted(only);
+            order_by.push((only.clone(), false, false));
         }
         self.refuse_json_cast(function.name, &bound)?;
         let filter = self.aggregate_filter(call)?;

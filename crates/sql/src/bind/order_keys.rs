@@ -79,9 +79,7 @@ impl Binder<'_> {
     }
 
     fn over_order_keys(&self, e: &Expr) -> Option<Expr> {
-        let applies = |value: &Expr| {
-            self.may_need_key(value) && !self.is_deparsed() && self.semantics == Semantics::Current
-        };
+        let applies = |value: &Expr| self.compares_by_key(value);
         let key = |value: &Expr| key_of(value.clone(), self.catalog.default_collation());
         let of_keys = |own: &Function, left: &Expr| {
             let ordering = own.comparison.filter(|it| !matches!(it, Comparison::Eq | Comparison::Ne))?;
@@ -116,6 +114,11 @@ impl Binder<'_> {
             }
             _ => None,
         }
+    }
+
+    /// Whether the text that is being bound compares this value by its key.
+    pub(super) fn compares_by_key(&self, value: &Expr) -> bool {
+        self.may_need_key(value) && !self.is_deparsed() && self.semantics == Semantics::Current
     }
 
     /// Rows are sorted by this value. Its key takes its place when the collations are applied.
