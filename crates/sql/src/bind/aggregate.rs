@@ -9,6 +9,7 @@ use super::Binder;
 use super::call::{CAST_HINT, full_name, signature};
 use super::coerce::{Candidate, Choice, resolve_polymorphic, result_type};
 use super::errors::{no_equality, no_function};
+use super::order_keys::without_keys;
 use super::repeated_subqueries::Repetitions;
 use super::scope::{Clause, Level, PendingSubquery};
 use crate::logical::{ColId, expr_cols, same_aggregate, same_expr, varies, volatile};
@@ -23,7 +24,8 @@ impl Binder<'_> {
         pos: Pos,
     ) -> Result<Option<Expr>> {
         let (bound, mut mine) = self.before_grouping(|b| b.aggregate_parts(call, name, pos))?;
-        let Some(bound) = bound else { return Ok(None) };
+        let Some(mut bound) = bound else { return Ok(None) };
+        let picked = self.pick_by_order_keys(&mut bound);
         let owner = self.owning_level(bound.exprs(), &mine, "aggregate functions", pos)?;
         // The same call again is the same column.
         if !bound.exprs().any(volatile) && !mine.iter().any(|subquery| varies(&subquery.inner)) {
@@ -35,10 +37,13 @@ impl Binder<'_> {
             let same_column = |a, b| repeated.same_column(a, b);
             if let Some(known) = aggs.calls.iter().find(|call| same_aggregate(&call.1, &bound, &same_column))
             {
-                return Ok(Some(self.column(known.0)));
+                return Ok(Some(without_keys(self.column(known.0), picked)));
             }
         }
-        let ty = self.polymorphic_result(bound.function.args, bound.function.ret, &bound.args, bound.ty);
+        let ty = match picked {
+            Some(_) => ColumnType::plain(bound.ty),
+            None => self.polymorphic_result(bound.function.args, bound.function.ret, &bound.args, bound.ty),
+        };
         let id = self.new_col(name, ty);
         let aggs = &mut self.levels[owner].aggs;
         // The subqueries of FILTER run first, because they decide whether those of the arguments run.
@@ -46,7 +51,7 @@ impl Binder<'_> {
         aggs.pending.extend(super::take_needed(&mut mine, &mut tested));
         aggs.pending.extend(mine);
         aggs.calls.push((id, bound, pos));
-        Ok(Some(self.column(id)))
+        Ok(Some(without_keys(self.column(id), picked)))
     }
 
     /// `GROUPING(…)`

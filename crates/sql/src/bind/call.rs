@@ -125,7 +125,8 @@ impl Binder<'_> {
                 self.add_search_definitions(function, &mut out)?;
                 self.refuse_json_cast(function.name, &out)?;
                 let ty = result_type(function.ret, function.args, &wanted);
-                Ok(Some(self.ignoring_padding(self.with_semantics(Expr::Call { function, args: out, ty }))))
+                let call = self.with_semantics(Expr::Call { function, args: out, ty });
+                Ok(Some(self.by_order_keys(self.ignoring_padding(call))))
             }
             Choice::Several => Err(Error::new(
                 sqlstate::AMBIGUOUS_FUNCTION,

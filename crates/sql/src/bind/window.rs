@@ -1,13 +1,14 @@
 //! Calls of window functions, and definitions of windows and frames.
 
 use datum::error::sqlstate;
-use datum::{Error, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
 use sql_eval::{Expr, function};
 
 use super::Binder;
 use super::call::signature;
 use super::coerce::{Candidate, Choice, choose, resolve_polymorphic, result_type};
 use super::errors::no_function;
+use super::order_keys::without_keys;
 use super::scope::{Clause, NamedWindow, WindowGroup};
 use crate::logical::{same_expr, same_window_call, volatile};
 use crate::parse::ast::{self, FunctionCall, Pos};
@@ -70,15 +71,22 @@ impl Binder<'_> {
         }
         let frame = self.frame(window.frame.as_ref(), &window.order)?;
         let functions = function::window_functions(name);
+        let mut picked = None;
         let (function, args, filter, ty) = if functions.is_empty() {
-            let Some(bound) = self.aggregate_parts(call, name, pos)? else {
+            let Some(mut bound) = self.aggregate_parts(call, name, pos)? else {
                 return Err(Error::new(
                     sqlstate::UNDEFINED_FUNCTION,
                     format!("function {name} does not exist"),
                 )
                 .at(pos as usize));
             };
-            let ty = self.polymorphic_result(bound.function.args, bound.function.ret, &bound.args, bound.ty);
+            picked = self.pick_by_order_keys(&mut bound);
+            let ty = match picked {
+                Some(_) => ColumnType::plain(bound.ty),
+                None => {
+                    self.polymorphic_result(bound.function.args, bound.function.ret, &bound.args, bound.ty)
+                }
+            };
             let (args, filter) = (bound.args.clone(), bound.filter.clone());
             (WindowFunctionKind::Aggregate(bound), args, filter, ty)
         } else {
@@ -124,7 +132,7 @@ impl Binder<'_> {
         let known =
             same.as_ref().and_then(|group| group.calls.iter().find(|call| same_window_call(&call.1, &made)));
         if let Some(known) = known.map(|call| call.0).filter(|_| is_repeatable) {
-            return Ok(self.column(known));
+            return Ok(without_keys(self.column(known), picked));
         }
         match same {
             Some(group) => group.calls.push((id, made)),
@@ -134,7 +142,7 @@ impl Binder<'_> {
                 calls: vec![(id, made)],
             }),
         }
-        Ok(self.column(id))
+        Ok(without_keys(self.column(id), picked))
     }
 
     /// A window as written, with what it takes from a named one.
