@@ -75,6 +75,7 @@ def test_names_are_quoted_as_by_the_reported_version(session, compatibility, quo
     names = """SELECT tableoid::regclass::text, quote_ident(system_user), format('%I', system_user), pg_typeof(doc)::text
         FROM json_table WHERE quote_ident(system_user) = quote_ident('merge_action')"""
     assert rows(session, names) == [(table, word, word, "json")]
+    assert rows(session, "SELECT format('%I', VARIADIC '{merge_action}'::text[])") == [(word,)]
     check = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'json_table'::regclass"
     assert rows(session, check) == [(f"CHECK (({column} <> ''::text))",)]
     index = f"CREATE INDEX quoted ON public.{table} USING btree (quote_ident({column}))"

@@ -4,13 +4,36 @@ use std::sync::Arc;
 
 use catalog::{Compatibility, DescriptorId, TableDescriptor, system};
 use datum::builtin::Builtin;
-use datum::{Datum, Result, Type};
-use sql_eval::Expr;
+use datum::volatility::Volatility;
+use datum::{Datum, Error, Result, Type};
+use sql_eval::function::{ArgType, Function, ReturnType};
+use sql_eval::{EvalContext, Expr};
 
 use super::Binder;
 use super::scope::Referent;
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::{Name, Pos};
+
+/// `format(text, VARIADIC array)` that quotes as version 18. It has the arguments of [`sql_eval::variadic::call`].
+static SPREAD_FORMAT: Function = Function {
+    name: "variadic format",
+    oid: 0,
+    args: &[ArgType::Any],
+    variadic: true,
+    ret: ReturnType::Exact(Type::Text),
+    strict: false,
+    volatility: Volatility::Stable,
+    eval: |_, _| Err(Error::internal("VARIADIC is evaluated without the types of its arguments")),
+    typed: Some(spread_format),
+    comparison: None,
+    operator: None,
+};
+
+fn spread_format(args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) -> Result<Datum> {
+    let original = sql_eval::variadic::call(&SPREAD_FORMAT, Vec::new());
+    let Expr::Call { function, .. } = original else { return Err(Error::internal("VARIADIC is no call")) };
+    sql_eval::keywords::scope(true, || function.call(args, types, ctx))
+}
 
 impl Binder<'_> {
     /// The version of the text that is being bound.
@@ -64,13 +87,14 @@ impl Binder<'_> {
     /// Lets `quote_ident` and `format` know the key words of this version. An index or a check must not depend on the
     /// session, and so neither must a routine, which it may call.
     pub(super) fn with_keywords(&self, mut call: Expr) -> Expr {
+        let is_spread = sql_eval::variadic::parts(&call).is_some_and(|(name, ..)| name == "format");
         if let Expr::Call { function, .. } = &mut call
             && self.compatibility().is_18()
             && self.routine.variables.is_none()
             && !self.is_stored_expression()
             && !self.is_deparsed()
         {
-            *function = sql_eval::keywords::of_version_18(function);
+            *function = if is_spread { &SPREAD_FORMAT } else { sql_eval::keywords::of_version_18(function) };
         }
         call
     }

@@ -189,6 +189,6 @@ impl Binder<'_> {
                 _ => self.resolve_unknown(arg)?,
             });
         }
-        Ok(sql_eval::variadic::call(found, out))
+        Ok(self.with_keywords(sql_eval::variadic::call(found, out)))
     }
 }
