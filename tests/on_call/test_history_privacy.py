@@ -67,3 +67,20 @@ def test_a_monitor_sees_no_rows_in_the_error_of_a_job(past):
             own, monitored = (str(session.execute(question).fetchall()) for session in (ann, ops))
             assert "whispered" in own and "whispered" not in monitored and "SQLSTATE 23505" in monitored, question
     assert "whispered" not in Console(past, "ops").awaits("/jobs", "SQLSTATE 23505")
+
+
+@pytest.mark.long
+def test_a_monitor_sees_no_rows_in_the_errors_of_row_ttl(past):
+    with login(past, "ann") as ann, login(past, "ops") as ops:
+        ann.execute("""CREATE TABLE notes (word text PRIMARY KEY, ends timestamptz);
+            INSERT INTO notes VALUES ('murmured', '2020-01-01');
+            CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE 'keeps %', OLD.word; END$$;
+            CREATE TRIGGER keep BEFORE DELETE ON notes FOR EACH ROW EXECUTE FUNCTION keep()""")
+        ann.execute("ALTER TABLE notes SET (ttl_expiration_expression = 'ends', ttl_job_cron = '@every 1s')")
+        for question in ("SHOW JOBS", "SHOW SCHEDULES", "TABLE holdfast_schedules"):
+            eventually(lambda question=question: "murmured" in str(ann.execute(question).fetchall()))
+            monitored = str(ops.execute(question).fetchall())
+            assert "notes" in monitored
+            assert "murmured" not in monitored, question
+        assert "murmured" not in Console(past, "ops").awaits("/jobs", "row-level-ttl: notes")
+        ann.execute("DROP TABLE notes")

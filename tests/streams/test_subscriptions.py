@@ -175,6 +175,23 @@ def test_the_tables_may_differ(one_node, postgres):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("options", ["disable_on_error = false", "disable_on_error"])
+def test_a_monitor_sees_no_rows_in_its_error(one_node, postgres, options):
+    postgres.run("CREATE TABLE t (id text PRIMARY KEY)")
+    one_node.run("CREATE TABLE t (id int PRIMARY KEY); CREATE ROLE ops IN ROLE pg_monitor")
+    subscribe(postgres, one_node, options=f"copy_data = false, {options}")
+    postgres.run("INSERT INTO t VALUES ('whispered')")
+    with one_node.connect() as ops:
+        ops.execute("SET enforce_privileges = on")
+        ops.execute("SET SESSION AUTHORIZATION ops")
+        for question in ("SHOW JOBS", "TABLE holdfast_jobs"):
+            eventually(lambda question=question: "whispered" in str(one_node.run(question)))
+            monitored = str(ops.execute(question).fetchall())
+            assert "subscription" in monitored.lower()
+            assert "whispered" not in monitored, question
+
+
+@pytest.mark.long
 def test_a_conflict_stops_it_until_skip(one_node, postgres):
     both(postgres, one_node, "CREATE TABLE t (id int PRIMARY KEY)")
     one_node.run("INSERT INTO t VALUES (3)")

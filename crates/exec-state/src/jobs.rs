@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::from_txn;
 use crate::gateways::Gathered;
 use crate::node::Node;
-use crate::observer::{hide_values, sees_work_of};
+use crate::observer::{hide_schedule_values, hide_values, sees_work_of};
 use crate::state::StatementSession;
 use crate::time::to_postgres;
 use crate::{dropped_data, job_rows};
@@ -110,6 +110,14 @@ impl ListedJob {
     /// Why a stored job has failed.
     pub fn error(&self) -> Option<String> {
         self.stored.as_ref()?.error.as_ref().map(job_rows::problem)
+    }
+
+    /// Lets `hide` take values out of the record of a stored job. Its progress follows.
+    pub fn hide_with(&mut self, hide: impl FnOnce(&mut JobStatus)) {
+        if let Some(stored) = &mut self.stored {
+            hide(stored);
+            self.job.progress.clone_from(&stored.activity);
+        }
     }
 
     fn of_stored(stored: JobStatus) -> ListedJob {
@@ -261,6 +269,9 @@ impl StatementSession {
     pub async fn schedules(&self) -> datum::Result<Vec<ScheduleStatus>> {
         let mut all = self.node.durable_jobs.schedules().await.map_err(|error| from_txn(&error))?;
         all.retain(|schedule| self.sees_work_of(&schedule.user));
+        for schedule in &mut all {
+            hide_schedule_values(schedule, &self.rights, &self.catalog.snapshot);
+        }
         Ok(all)
     }
 }

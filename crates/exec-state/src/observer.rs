@@ -88,20 +88,50 @@ pub(crate) fn sees_work_of(rights: &Rights, catalog: &Snapshot, role: &str) -> b
     user.has_role(system::READ_ALL_STATS) || catalog.role(role).is_some_and(|role| user.has_role(role.id))
 }
 
-/// Takes the text out of a job's error if it may quote rows, unless the user has the privileges of the job's role.
-pub(crate) fn hide_values(job: &mut ::jobs::JobStatus, rights: &Rights, catalog: &Snapshot) {
+/// What stands for a message of a role's work that may quote rows. `None` if the user has that role's privileges.
+fn withheld(rights: &Rights, catalog: &Snapshot, role: &str) -> Option<String> {
     let user = &rights.user;
-    if user.unrestricted || catalog.role(&job.user).is_some_and(|role| user.has_role(role.id)) {
-        return;
+    if user.unrestricted || catalog.role(role).is_some_and(|role| user.has_role(role.id)) {
+        return None;
+    }
+    Some(format!("only role \"{role}\" and superusers see the message"))
+}
+
+/// Takes the text out of a job's errors if it may quote rows, unless the user has the privileges of the job's role.
+pub(crate) fn hide_values(job: &mut ::jobs::JobStatus, rights: &Rights, catalog: &Snapshot) {
+    let Some(instead) = withheld(rights, catalog, &job.user) else { return };
+    // Other jobs try again only after errors of the cluster or of an external system.
+    let may_quote_rows = job.state == ::jobs::State::Paused || job.kind == "SUBSCRIPTION";
+    let after_error = job.activity.as_deref().and_then(|activity| activity.split_once(" after: "));
+    if may_quote_rows && let Some((state, _)) = after_error {
+        job.activity = Some(format!("{state} after an error: {instead}"));
+    }
+    if job.kind == crate::row_ttl::KIND {
+        for warning in &mut job.warnings {
+            *warning = datum::Error::new(datum::error::sqlstate::WARNING, instead.clone());
+        }
     }
     // Resources, operators and external systems: a monitor needs these, and they are about no row.
     let is_about_cluster = |code: &str| {
         ["08", "28", "40", "53", "55", "57", "58", "72"].iter().any(|class| code.starts_with(class))
     };
     if let Some(error) = job.error.as_mut().filter(|it| !is_about_cluster(it.code())) {
-        let message =
-            format!("SQLSTATE {}: only role \"{}\" and superusers see the message", error.code(), job.user);
+        let message = format!("SQLSTATE {}: {instead}", error.code());
         *error = datum::Error::new(datum::error::sqlstate::INSUFFICIENT_PRIVILEGE, message);
+    }
+}
+
+/// The same for a schedule. That of a table with row TTL repeats the error or the warning of its last job.
+pub(crate) fn hide_schedule_values(
+    schedule: &mut ::jobs::ScheduleStatus,
+    rights: &Rights,
+    catalog: &Snapshot,
+) {
+    if schedule.id.owner().is_some()
+        && schedule.last_error.is_some()
+        && let Some(instead) = withheld(rights, catalog, &schedule.user)
+    {
+        schedule.last_error = Some(instead);
     }
 }
 
@@ -131,6 +161,11 @@ impl Observer {
     /// Takes out of a job what it may not see.
     pub fn hide_values(&self, job: &mut ::jobs::JobStatus) {
         hide_values(job, &self.rights, &self.catalog);
+    }
+
+    /// Takes out of a schedule what it may not see.
+    pub fn hide_schedule_values(&self, schedule: &mut ::jobs::ScheduleStatus) {
+        hide_schedule_values(schedule, &self.rights, &self.catalog);
     }
 
     /// Whether it sees the replication slots. They have no owner: each role with REPLICATION may use all of them.

@@ -142,7 +142,7 @@ pub fn gather<'a>(
             }
             Topic::Jobs => {
                 let mut answers = node.jobs().await;
-                answers.found.iter_mut().flat_map(|it| &mut it.stored).for_each(|it| session.hide_values(it));
+                answers.found.iter_mut().for_each(|it| it.hide_with(|stored| session.hide_values(stored)));
                 report.jobs = answers.found.into_iter().map(job).collect();
                 session.warn_of(&answers.missing, "its rows are missing");
             }

@@ -15,7 +15,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
     let (mut all, schedules) = tokio::join!(sql.jobs(), schedules(visit));
     all.found
         .retain(|job| job.role().map_or(observer.sees_cluster(), |role| observer.sees_sessions_of(role)));
-    all.found.iter_mut().flat_map(|it| &mut it.stored).for_each(|job| observer.hide_values(job));
+    all.found.iter_mut().for_each(|it| it.hide_with(|stored| observer.hide_values(stored)));
     let (shown, pages) = paged(&visit.query, &all.found);
     let now = sql.now();
     let columns = [
@@ -92,6 +92,7 @@ async fn schedules(visit: &Visit<'_>) -> Html {
         return warning("The schedules of backups cannot be read now.");
     };
     all.retain(|schedule| observer.sees_sessions_of(&schedule.user));
+    all.iter_mut().for_each(|schedule| observer.hide_schedule_values(schedule));
     if all.is_empty() {
         return Html::default();
     }

@@ -80,7 +80,8 @@ fn changefeeds(visit: &Visit<'_>) -> Html {
     if !visit.observer.may_read("holdfast_jobs") {
         return Html::default();
     }
-    let all = changefeeds::list(&visit.parts().sql);
+    let mut all = changefeeds::list(&visit.parts().sql);
+    all.iter_mut().for_each(|feed| visit.observer.hide_values(&mut feed.job));
     let rows = all.iter().filter(|feed| visit.observer.sees_sessions_of(&feed.job.user)).map(|feed| {
         let job = &feed.job;
         let tone = if job.activity.is_some() { Tone::Warn } else { Tone::Plain };
