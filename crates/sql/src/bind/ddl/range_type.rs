@@ -1,10 +1,11 @@
 //! CREATE TYPE … AS RANGE.
 
 use catalog::SESSION_SCHEMA;
+use catalog::access::Privileges;
 use datum::builtin::range::user::can_be_subtype;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use sql_eval::function::{self, Comparison};
+use sql_eval::function::{self, ArgType, Comparison};
 
 use super::names::full;
 use crate::bind::Binder;
@@ -45,6 +46,21 @@ impl Binder<'_> {
         {
             let message = format!("function {} does not exist", signature(&full(diff), &[subtype, subtype]));
             return Err(Error::new(sqlstate::UNDEFINED_FUNCTION, message));
+        }
+        if let Some(diff) = &options.subtype_diff
+            && let Some(rights) = self.catalog.rights()
+        {
+            let routines = self.routines_named(diff)?;
+            let own =
+                routines.iter().find(|it| it.inputs().map(|input| input.ty.exact()).eq([Some(subtype); 2]));
+            let built_in = diff.last().and_then(|last| {
+                function::functions(&last.text).iter().find(|it| it.args == [ArgType::Exact(subtype); 2])
+            });
+            if let Some(routine) = own {
+                rights.require(routine.id, Privileges::EXECUTE)?;
+            } else if let Some(found) = built_in {
+                rights.require_built_in(found.oid, found.name)?;
+            }
         }
         let multirange = match &options.multirange {
             Some(given) => self.new_name(given, false)?,
