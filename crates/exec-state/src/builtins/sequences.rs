@@ -32,6 +32,7 @@ fn currval(call: &Call<'_>) -> Result<Datum> {
 fn lastval(call: &Call<'_>) -> Result<Datum> {
     let (shared, rights) = (&call.session.shared, &call.session.rights);
     let last = shared.sequences.lock().lastval;
+    let last = last.filter(|id| call.session.catalog.snapshot.sequence_by_id(*id).is_some());
     last.map_or(Ok(()), |id| rights.require(id, Privileges::USAGE | Privileges::SELECT))?;
     let value = last.and_then(|id| shared.sequences.lock().currval.get(&id).copied());
     value.map(Datum::Int8).ok_or_else(|| {
