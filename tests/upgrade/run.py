@@ -28,6 +28,7 @@ NEW_VERSION = 9
 FEATURES = {
     7: "ALTER DATABASE holdfast SET tcp_user_timeout = 60000",
     8: "ALTER DATABASE holdfast SET default_with_oids = false",
+    9: "CREATE TABLE checked (a int CHECK (tableoid <> 0))",
 }
 # A new node that stops must get along with old leaders.
 KEEP_QUORUM = ("--drain-quorum-timeout", "1h")
