@@ -251,7 +251,9 @@ impl Ddl<'_> {
             |id: &ColumnId| table.columns.iter().find(|c| c.id == *id).map_or("", |c| &c.name).to_owned();
         let keys = index.keys.iter().map(|key| match &key.what {
             IndexKeyKind::Column(id) => column(id),
-            IndexKeyKind::Expression(text, _) => sql::deparse::index_key_name(text),
+            IndexKeyKind::Expression(text, _) => {
+                sql::index_key_name(text, |id| Some(self.catalog().routine_by_id(id)?.name.clone()))
+            }
         });
         let names: Vec<String> = keys.chain(index.include.iter().map(column)).collect();
         let (second, label) = match (index.primary, index.constraint) {

@@ -155,12 +155,6 @@ fn collate_clause(collations: &KeyCollations, at: usize, style: Style<'_>) -> St
     format!(" COLLATE {}", shown.unwrap_or_else(|| crate::stored_collation_name(oid)))
 }
 
-/// The name of an expression in the generated name of an index.
-pub fn index_key_name(text: &str) -> String {
-    crate::parse::parse_expr(text)
-        .map_or_else(|_| "expr".to_owned(), |parsed| crate::bind::expression_name(&parsed))
-}
-
 /// What `pg_get_indexdef(oid, n, pretty)` says of its n-th column, from 1; `None` beyond the last.
 pub fn index_column(
     table: &TableDescriptor,

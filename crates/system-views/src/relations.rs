@@ -235,12 +235,8 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 let keys = i.keys.iter().map(|key| match &key.what {
                     IndexKeyKind::Column(id) => column(*id).map(|c| (c.name.clone(), c.ty)),
                     IndexKeyKind::Expression(text, ty) => {
-                        let name = sql::index_key_name(text);
-                        // A stored expression calls a user's function by its OID.
-                        let id =
-                            name.strip_prefix('#').and_then(|id| id.parse().ok()).map(catalog::DescriptorId);
-                        let routine = id.and_then(|id| ctx.catalog.snapshot.routine_by_id(id));
-                        Some((routine.map_or(name, |routine| routine.name.clone()), *ty))
+                        let routine_name = |id| Some(ctx.catalog.snapshot.routine_by_id(id)?.name.clone());
+                        Some((sql::index_key_name(text, routine_name), *ty))
                     }
                 });
                 let include = i.include.iter().map(|id| column(*id).map(|c| (c.name.clone(), c.ty)));

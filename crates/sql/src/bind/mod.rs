@@ -91,7 +91,6 @@ mod xmin;
 
 pub(crate) use bound::Bound;
 pub use ddl::comparable as keys_comparable;
-pub(crate) use ddl::expression_name;
 pub use ddl::index_key_name;
 pub use ddl::routine_names::routine_of_text;
 pub use ddl::{exclusion_operator, retype_index};

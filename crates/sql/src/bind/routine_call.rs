@@ -19,6 +19,7 @@ use super::set_functions::set_functions;
 use crate::effects::with_volatility;
 use crate::logical::{same_expr, volatile};
 use crate::parse::ast::{FunctionCall, NO_POS, Name, Pos, TypeName};
+use crate::parse::keywords::{Class, K};
 use crate::statement::Call;
 
 type Columns = Vec<(String, ColumnType)>;
@@ -342,7 +343,10 @@ impl Binder<'_> {
             Some(_) => function::functions(name),
             None => self.scalar_functions(name).unwrap_or_default(),
         };
-        let scalars = scalars.iter().filter(|f| competes(f.oid)).map(|f| (f.args, f.variadic));
+        // `user` and `current_date` are only syntax in PostgreSQL, so they hide no routine with such a name.
+        let is_syntax = |oid: u32| oid == 0 && K::find(name).class() == Class::Reserved;
+        let scalars = scalars.iter().filter(|f| competes(f.oid) && !is_syntax(f.oid));
+        let scalars = scalars.map(|f| (f.args, f.variadic));
         let sets = set_functions(name).iter().filter(|f| competes(f.oid)).map(|f| (f.args, f.variadic));
         let built_in =
             scalars.chain(sets).map(|(args, variadic)| Candidate { args, variadic, index: usize::MAX });

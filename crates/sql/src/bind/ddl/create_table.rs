@@ -10,7 +10,7 @@ use datum::{ColumnType, Error, Result, Type};
 use super::Columns;
 use super::column::{COLUMNS_MAX, system_column, system_column_name, too_many_columns};
 use super::constraint::{multiple_primary_keys, read_columns};
-use super::index::expression_name;
+use super::index::index_key_name;
 use crate::bind::errors::duplicate_column;
 use crate::bind::from::without_position;
 use crate::bind::scope::Clause;
@@ -291,8 +291,9 @@ impl Binder<'_> {
                         let bound = self
                             .over_row(&table, known, &parsed, Clause::IndexExpr)
                             .map_err(without_position)?;
-                        let text = self.bound_text(bound, known);
-                        IndexKeySpecKind::Expression(text, *ty, expression_name(&parsed))
+                        let name =
+                            index_key_name(text, |id| Some(self.catalog.routine_by_id(id)?.name.clone()));
+                        IndexKeySpecKind::Expression(self.bound_text(bound, known), *ty, name)
                     }
                 };
                 keys.push(IndexKeySpec { what, desc: key.desc, nulls_first: key.nulls_first });

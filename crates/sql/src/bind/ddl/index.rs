@@ -130,7 +130,10 @@ pub(crate) fn expression_name(e: &ast::Expr) -> String {
     }
 }
 
-/// The name that a stored key expression has as a column of its index.
-pub fn index_key_name(text: &str) -> String {
-    crate::parse::parse_expr(text).map_or_else(|_| "expr".to_owned(), |e| expression_name(&e))
+/// The name that a stored key expression has as a column of its index, and in a generated name of an index.
+/// The text calls a user's function by its id, which `routine_name` looks up.
+pub fn index_key_name(text: &str, routine_name: impl Fn(catalog::DescriptorId) -> Option<String>) -> String {
+    let name = crate::parse::parse_expr(text).map_or_else(|_| "expr".to_owned(), |e| expression_name(&e));
+    let id = name.strip_prefix('#').and_then(|id| id.parse().ok());
+    id.map(catalog::DescriptorId).and_then(routine_name).unwrap_or(name)
 }

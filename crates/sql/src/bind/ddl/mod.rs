@@ -51,8 +51,6 @@ pub use index_method::retype_index;
 pub(crate) use names::full;
 pub(crate) use routine::invalid_definition;
 
-pub(crate) use index::expression_name;
-
 use datum::ColumnType;
 use smol_str::SmolStr;
 
