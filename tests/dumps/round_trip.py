@@ -82,7 +82,7 @@ class Servers:
 
                 for insert in generator.next_rows():
                     wanted = answer(reference, insert)
-                    same(f"after a restore in Holdfast: {insert}", wanted, answer(here, insert))
+                    same_answer(f"after a restore in Holdfast: {insert}", wanted, answer(here, insert))
                     if not wanted.startswith("ERROR") and (got := insert_into_any_partition(there, insert)).startswith("ERROR"):
                         raise Difference(f"after a restore in PostgreSQL: {insert}\n{got}")
             except Difference as difference:
@@ -116,9 +116,7 @@ def build(generator: Generator, theirs: Session, ours: Session, script: list[str
         if not wanted.startswith("ERROR") or statement.startswith("INSERT"):
             script.append(f"{statement};")
             got = answer(ours, statement, with_message=not wanted.startswith("ERROR"))
-            # Of two violated constraints, either may give the error.
-            if not (wanted.startswith("ERROR 23") and got.startswith("ERROR 23")):
-                same(statement, wanted, got)
+            same_answer(statement, wanted, got)
 
 
 @contextlib.contextmanager
@@ -179,3 +177,9 @@ def same(what: str, theirs: str, ours: str) -> None:
     if theirs != ours:
         lines = difflib.unified_diff(theirs.splitlines(), ours.splitlines(), "PostgreSQL", "Holdfast", n=1, lineterm="")
         raise Difference("\n".join([what, *lines]))
+
+
+def same_answer(what: str, theirs: str, ours: str) -> None:
+    """Of two violated constraints, either may give the error."""
+    if not (theirs.startswith("ERROR 23") and ours.startswith("ERROR 23")):
+        same(what, theirs, ours)
