@@ -79,12 +79,17 @@ impl Ddl<'_> {
         self.set_comment(on, text).await
     }
 
-    /// LIKE … INCLUDING COMMENTS: gives the checks and indexes of a new table the comments of their originals.
+    /// LIKE … INCLUDING COMMENTS: gives the constraints and indexes of a new table the comments of their originals.
     pub(super) async fn copy_comments(
         &mut self,
         source: &TableDescriptor,
-        table: &TableDescriptor,
+        table: &mut TableDescriptor,
     ) -> Result<()> {
+        for original in source.not_nulls.iter().filter(|it| it.comment.is_some()) {
+            if let Some(column) = table.same_column(source, original.column) {
+                table.change_not_null(column, &|own| own.comment.clone_from(&original.comment));
+            }
+        }
         let mut copies = Vec::new();
         for check in &source.checks {
             let own = table.checks.iter().find(|own| own.name == check.name);

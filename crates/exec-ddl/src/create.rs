@@ -60,7 +60,7 @@ impl Ddl<'_> {
         let id = table.id;
         self.warn_of_missing_home_key(&table);
         for source in &create.comments_from {
-            Box::pin(self.copy_comments(source, &table)).await?;
+            Box::pin(self.copy_comments(source, &mut table)).await?;
         }
         self.finish_table(table).await?;
         self.resolve_own_literals(id, &create.own_names)?;

@@ -33,6 +33,9 @@ CREATE TABLE noted_all (first int, LIKE noted INCLUDING ALL)
 CREATE TABLE noted_bare (LIKE noted INCLUDING ALL EXCLUDING COMMENTS)
 SELECT relname, obj_description(oid, 'pg_class') FROM pg_class WHERE relkind = 'i' AND relname ~ '^noted_(all|bare)' ORDER BY 1
 SELECT conrelid::regclass::text, obj_description(oid, 'pg_constraint') FROM pg_constraint WHERE conname = 'positive' ORDER BY 1
+CREATE TABLE required (a int CONSTRAINT needed NOT NULL); COMMENT ON CONSTRAINT needed ON required IS 'a rule'
+CREATE TABLE required_all (first int, LIKE required INCLUDING COMMENTS); CREATE TABLE required_bare (LIKE required)
+SELECT conrelid::regclass::text, obj_description(oid, 'pg_constraint') FROM pg_constraint WHERE conname = 'needed' ORDER BY 1
 SELECT a > 'a', b > 'a' FROM json_to_record('{"a": "B", "b": "B"}') AS t (a text COLLATE "und-x-icu", b text)
 SELECT a FROM json_to_recordset('[{"a": "B"}, {"a": "a"}]') AS t (a text COLLATE "und-x-icu") ORDER BY a
 CREATE FUNCTION letters() RETURNS SETOF record LANGUAGE sql AS $$ VALUES (1, 'B'), (2, 'a') $$
