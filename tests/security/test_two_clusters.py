@@ -200,6 +200,12 @@ class Reader:
                 arguments = ", ".join(values[turn % len(values)] for values in choices)
                 self.ask(f'SELECT pg_catalog."{name}"({arguments})', name)
 
+    def be_sampled(self):
+        """Chance must not decide whether the console has a sample of the reader."""
+        with psycopg.connect(self.node.url(user="reader", password="p")) as second:
+            second.execute("SELECT")
+            eventually(lambda: self.rows("SELECT FROM holdfast_session_history WHERE state = 'idle in transaction'"))
+
     def browse(self):
         """Gets each route, and the page of each statement that has failed."""
         tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.node.certs.authority))
@@ -272,6 +278,7 @@ def reader_of(secrets, folder):
 def interview(secrets, folder):
     with reader_of(secrets, folder) as reader:
         reader.ask_about_tables()
+        reader.be_sampled()
         [(asked,)] = reader.rows("SELECT now()")
         eventually(lambda: reader.rows(f"SELECT FROM holdfast_statement_history WHERE recorded_at > '{asked}' LIMIT 1"))
         reader.browse()
