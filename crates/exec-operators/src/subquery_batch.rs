@@ -81,7 +81,6 @@ impl<'p> Batches<'p> {
     pub fn may_run(&mut self, subqueries: &[Subquery<'p>], rows: usize, cx: &Cx<'_>) -> bool {
         let is_plain = || {
             cx.state.dry_run.is_none()
-                && cx.tx.txn.can_read_ahead()
                 && reads_plainly(cx)
                 && subquery_cache::is_usable(cx)
                 && !cx.state.reruns.keeps_any()

@@ -208,9 +208,9 @@ impl Tx {
         (blocker.is_some() || !self.txn.keeps_snapshot()) && !self.txn.has_refused_update()
     }
 
-    /// Whether reads may go to other nodes, and the cluster version lets them go out together.
+    /// Whether reads may go to other nodes, so that it pays to send them together.
     pub fn may_batch_far_reads(&self) -> bool {
-        self.txn.is_spread() && self.txn.can_read_ahead()
+        self.txn.is_spread()
     }
 
     /// Whether another node would be asked for one of the keys from `first` up to `end`.

@@ -12,7 +12,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::map::{HashMap, HashSet};
-use base::version::Version;
 use base::{Key, Span};
 use bytes::Bytes;
 use proto::{BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, BoxFuture, ScanRows};
@@ -135,14 +134,9 @@ pub(crate) struct ReadsAhead {
 }
 
 impl Transaction {
-    /// Whether all leaseholders know batches. If not, nothing is ever wanted.
-    pub fn can_read_ahead(&self) -> bool {
-        self.coordinator.settings.version.is_active(Version::RELEASE_0_3)
-    }
-
     /// Adds a key to the next [`Transaction::read_ahead`], unless its stored value is known. Returns whether it is wanted.
     pub fn want_row(&mut self, key: &Key) -> bool {
-        let is_wanted = self.can_read_ahead() && self.known().is_none_or(|memory| memory.lacks_row(key));
+        let is_wanted = self.known().is_none_or(|memory| memory.lacks_row(key));
         if is_wanted
             && let Some(wanted) = self.note_miss()
             && wanted.known_keys.insert(key.clone())
@@ -164,9 +158,6 @@ impl Transaction {
     }
 
     pub(crate) fn want_page(&mut self, page: &PageRead) -> bool {
-        if !self.can_read_ahead() {
-            return false;
-        }
         let Some(memory) = self.known_or_new() else { return false };
         if !memory.lacks_page(page) {
             return false;

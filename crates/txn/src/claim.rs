@@ -7,7 +7,6 @@ use std::future::Future;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use base::map::{HashMap, HashSet};
-use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use proto::{
@@ -19,7 +18,7 @@ use crate::buffer::OwnWrites;
 use crate::claim_ahead::ClaimedKey;
 use crate::error::Error;
 use crate::planted::{self, Bug};
-use crate::read::{GetOptions, unexpected};
+use crate::read::unexpected;
 use crate::read_set::is_successor;
 use crate::transaction::Transaction;
 
@@ -104,10 +103,6 @@ impl Transaction {
         own_writes: OwnWrites,
     ) -> Result<Vec<Option<Bytes>>, Error> {
         let locks_rows = lock.purpose == LockPurpose::ClaimOrLock;
-        if !self.states_locks() {
-            let lock = locks_rows.then_some(lock);
-            return self.get_unboxed(keys, GetOptions { lock, own_writes, ..GetOptions::default() }).await;
-        }
         self.check_lockable()?;
         let upto = self.buffer.read_sequence(own_writes);
         if !self.deferred.is_empty() {
@@ -207,10 +202,7 @@ impl Transaction {
 
     /// Takes room for so many claims, if the transaction has it.
     pub fn reserve_claims(&mut self, count: usize) -> bool {
-        let settings = &self.coordinator.settings;
-        // An older leaseholder would let claims take all the memory for locks.
-        let limit = if settings.version.is_active(Version::RELEASE_0_5) { usize::MAX } else { UNPACKED_MAX };
-        let fits = self.locks.claims.count + count <= settings.claims_max.min(limit);
+        let fits = self.locks.claims.count + count <= self.coordinator.settings.claims_max;
         self.locks.claims.count += if fits { count } else { 0 };
         fits
     }
@@ -304,7 +296,7 @@ impl Transaction {
         lock: LockOptions,
     ) -> impl Future<Output = Vec<Key>> + Send + use<> {
         let mut request = None;
-        if self.states_locks() && self.reserve_unpacked(ANNOUNCEMENT_COST) {
+        if self.reserve_unpacked(ANNOUNCEMENT_COST) {
             self.note_locks([key.clone()]).await;
             request = Some(AnnounceRequest { txn: self.txn.clone(), key, span, lock: self.stated(lock) });
         }

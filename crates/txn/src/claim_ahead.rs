@@ -151,7 +151,7 @@ impl Transaction {
                 && matches!(self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All)), Ok(Some(_)))
         };
         let is_ahead = |key: &Key| self.claimed_ahead(key, purpose == LockPurpose::ClaimOrLock).is_some();
-        self.states_locks() && keys.iter().all(|key| is_ahead(key) || is_written(key))
+        keys.iter().all(|key| is_ahead(key) || is_written(key))
     }
 
     /// Call this after the rows of [`Transaction::claim_ahead`]. A duplicate that is not locked may go at any time.

@@ -12,7 +12,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use proto::{BoxFuture, DeferredUpdate, LockOptions, LockStrength, LockWait};
@@ -129,9 +128,8 @@ impl Transaction {
         update: &Arc<RowUpdate>,
         wait: LockWait,
     ) -> Result<bool, Error> {
-        let is_known = self.coordinator.settings.version.is_active(Version::RELEASE_0_3);
         let fits = self.deferred.bytes + keys.len() * UPDATE_BYTES <= BYTES_MAX.get();
-        if self.read_only || self.is_replaying_shown() || self.keeps_snapshot() || !is_known || !fits {
+        if self.read_only || self.is_replaying_shown() || self.keeps_snapshot() || !fits {
             return Ok(false);
         }
         let sequence = self.buffer.read_sequence(OwnWrites::All);

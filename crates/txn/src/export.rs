@@ -16,7 +16,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::version::{Inactive, Version};
 use base::{Key, Span, Timestamp, TxnId};
 use datum::error::sqlstate;
 use proto::{
@@ -98,10 +97,9 @@ impl ExportStream {
     /// # Errors
     /// - `BelowGc` if `after` lies below the GC threshold of a range (B3).
     /// - `Conflict` if a commit that may lie in the interval does not end for long.
-    /// - `User` if `upto` lies in the future, and below cluster version 6.
+    /// - `User` if `upto` lies in the future.
     pub fn next_page(&mut self) -> BoxFuture<'_, Result<Option<Vec<ExportedVersion>>, Error>> {
         Box::pin(async move {
-            self.check_version()?;
             self.wait_for_clock().await?;
             self.divide().await?;
             let Some(first) = self.parts.front() else { return Ok(None) };
@@ -109,15 +107,6 @@ impl ExportStream {
                 self.ask_parts().await?;
             }
             Ok(Some(self.take_page()))
-        })
-    }
-
-    fn check_version(&self) -> Result<(), Error> {
-        let required =
-            self.coordinator.settings.version.require(Version::RELEASE_0_3, "an export of changes");
-        required.map_err(|inactive| {
-            let code = sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE;
-            Error::User(datum::Error::new(code, inactive.to_string()).hint(Inactive::HINT))
         })
     }
 

@@ -77,7 +77,7 @@ impl Transaction {
     /// # Errors
     /// If the memory of the session is exhausted.
     pub fn note_holds(&mut self, keys: &[Key]) -> Result<(), Error> {
-        if !self.states_locks() || self.is_dry_run() {
+        if self.is_dry_run() {
             return Ok(());
         }
         // The answers have moved the clock above the grants.

@@ -136,8 +136,8 @@ pub(crate) struct Level {
 }
 
 impl Transaction {
-    /// Chooses the isolation level. Call it before the transaction reads or writes. The weaker levels need cluster
-    /// version 6. A transaction that reads the past keeps its one snapshot.
+    /// Chooses the isolation level. Call it before the transaction reads or writes. A transaction that reads the past
+    /// keeps its one snapshot.
     ///
     /// Snapshot isolation begins with [`Transaction::keep_snapshot`].
     pub fn set_isolation(&mut self, level: Isolation) {

@@ -72,8 +72,7 @@ impl KeyCheck {
 impl Transaction {
     /// Whether checks of keys may be postponed, or made ahead.
     pub fn can_gather_checks(&self) -> bool {
-        self.states_locks()
-            && !self.read_only
+        !self.read_only
             && !self.is_replaying_shown()
             && !self.is_dry_run()
             && (self.rules().checks_latest || self.rules().validates_reads)

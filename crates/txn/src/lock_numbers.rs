@@ -9,7 +9,6 @@
 use std::sync::Arc;
 
 use base::Key;
-use base::version::Version;
 use proto::{LockNumbers, LockOptions, LockPurpose, LockWait, Request, UnlockNumbersRequest};
 
 use crate::buffer::Savepoint;
@@ -56,18 +55,10 @@ impl Numbering {
 pub struct WaitRefusal(#[expect(dead_code, reason = "only its life counts")] Arc<()>);
 
 impl Transaction {
-    /// Whether all leaseholders know the purposes and numbers of locks.
-    pub(crate) fn states_locks(&self) -> bool {
-        self.coordinator.settings.version.is_active(Version::RELEASE_0_3)
-    }
-
-    /// The options to send for a lock: with a purpose and a number, if the cluster version has them.
+    /// The options to send for a lock: with a purpose and a number.
     pub(crate) fn stated(&self, mut lock: LockOptions) -> LockOptions {
         if matches!(lock.wait, LockWait::Wait(_)) && self.locks.refusal.strong_count() > 0 {
             lock.wait = LockWait::NoWait;
-        }
-        if !self.states_locks() {
-            return LockOptions::new(lock.strength, lock.wait);
         }
         let purpose = if lock.purpose == LockPurpose::Unstated { LockPurpose::Change } else { lock.purpose };
         let number = if lock.number == 0 { self.locks.numbering.current() } else { lock.number };
@@ -92,7 +83,7 @@ impl Transaction {
         self.forget_locks();
         self.ahead.locks.take_if(|ahead| ahead.number >= first);
         self.holds.release_from(first);
-        if self.locks.numbering.last_used < first || !self.states_locks() {
+        if self.locks.numbering.last_used < first {
             return false;
         }
         let keys = self.locks.keys.iter().filter(|(_, number)| **number >= first);

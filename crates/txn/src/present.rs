@@ -3,7 +3,6 @@
 //! Such a read is guarded by [`GuardKind::Present`], at each isolation level. So an update of a referenced row neither
 //! moves the snapshot nor conflicts with the commit.
 
-use base::version::Version;
 use base::{Key, Span, Timestamp};
 use proto::{Guard, GuardKind, LockOptions, LockPurpose};
 
@@ -47,8 +46,7 @@ impl Transaction {
             keys.iter().zip(found).filter(|(_, is)| is.is_none()).map(|(key, _)| key.clone()).collect()
         };
         let mut stored = unknown(&found);
-        let has_guards = self.coordinator.settings.version.is_active(Version::RELEASE_0_3);
-        if !stored.is_empty() && !self.is_fixed() && !self.is_replaying_shown() && has_guards {
+        if !stored.is_empty() && !self.is_fixed() && !self.is_replaying_shown() {
             stored.sort_unstable();
             stored.dedup();
             let present = self.guard_present(stored, lock).await?;

@@ -304,7 +304,6 @@ impl ScanStream {
             ScanRows::Program(_) if is_aggregate(self.options.program.as_ref()) => 0,
             ScanRows::Program(batch) => batch.len() as u64,
         };
-        // An older leaseholder does not count.
         self.last_examined = self.last_examined.max(got);
         txn.rows_read += self.last_examined;
         if let Some(left) = &mut self.rows_left {

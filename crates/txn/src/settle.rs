@@ -70,7 +70,7 @@ impl Coordinator {
     /// This aborts a transaction that is still staging. So `commit` must come from an [`Error::Unknown`], unchanged.
     ///
     /// # Errors
-    /// If the cluster cannot tell now, and below cluster version 6.
+    /// If the cluster cannot tell now.
     pub fn settle<'a>(
         self: &'a Arc<Self>,
         commit: &'a SentCommit,

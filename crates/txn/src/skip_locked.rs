@@ -25,7 +25,7 @@ impl Transaction {
     /// read ([`GetOptions::untracked`]). Returns which ones; these go into the read set.
     ///
     /// It locks at most `wanted` rows, the first ones that are free. It may stop early: the result is for the first keys
-    /// only, at least one. More keys than wanted rows need cluster version 6.
+    /// only, at least one.
     ///
     /// # Errors
     /// As [`Transaction::get`], but never because another transaction holds a row.

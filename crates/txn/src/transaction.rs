@@ -313,9 +313,7 @@ impl Transaction {
         if !self.rules().validates_reads {
             self.leased.get_or_insert_with(|| (with.clone(), Vec::new())).1.push(span);
             self.guards.leased_since.push(since_ts);
-        } else if self.read_ts().is_some_and(|read_ts| with.covers(read_ts, since_ts))
-            || !self.coordinator.settings.version.is_active(base::version::Version::RELEASE_0_3)
-        {
+        } else if self.read_ts().is_some_and(|read_ts| with.covers(read_ts, since_ts)) {
             self.add_read_with(span, with);
         } else {
             self.forget_pause();

@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::Key;
-use base::version::Version;
 use bytes::Bytes;
 use datum::error::sqlstate;
 use proto::{
@@ -26,8 +25,6 @@ use crate::transaction::{Transaction, TxnOptions};
 /// The largest stored row. One command of a range and one block of a backup have room for it beside smaller rows, and a
 /// line of COPY for its hexadecimal form.
 const ROW_BYTES_MAX: usize = 100 << 20;
-/// The same before cluster version 7. An older leaseholder could not resolve the intent of a larger row.
-const OLDER_ROW_BYTES_MAX: usize = (16 << 20) - (4 << 10);
 /// A row may have this part of the memory of a node. A leader holds up to 18 copies of a row while it is written.
 const MEMORY_PER_ROW: u64 = 32;
 /// Allowed with any memory. A leaseholder changes such a row without asking the gateway.
@@ -170,10 +167,6 @@ impl Coordinator {
     pub(crate) fn check_stored_row_size(&self, bytes: usize) -> Result<(), Error> {
         if bytes > ROW_BYTES_MAX {
             return Err(Error::User(too_big(bytes, ROW_BYTES_MAX)));
-        }
-        if bytes > OLDER_ROW_BYTES_MAX && !self.settings.version.is_active(Version::RELEASE_0_4) {
-            let hint = "Larger rows need cluster version 7. Finish the upgrade of the cluster.";
-            return Err(Error::User(too_big(bytes, OLDER_ROW_BYTES_MAX).hint(hint)));
         }
         Ok(())
     }

@@ -129,8 +129,7 @@ impl Reference {
 
 /// Whether [`prepare`] or [`search_ahead`] may save requests for so many removed keys.
 pub(crate) fn may_go_together(keys: usize, cx: &Cx<'_>) -> bool {
-    cx.tx.may_batch_far_reads()
-        || (keys >= NEAR_MIN.get() && cx.tx.txn.rules().checks_latest && cx.tx.txn.can_read_ahead())
+    cx.tx.may_batch_far_reads() || (keys >= NEAR_MIN.get() && cx.tx.txn.rules().checks_latest)
 }
 
 /// Before the actions for these keys. Returns whether it has locked their [entries](Reference::secondary_entry).

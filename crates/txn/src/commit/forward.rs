@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use proto::{ForwardOutcome, Request};
 
 use super::{Event, Form, Plan, Sent};
@@ -21,7 +20,6 @@ pub(super) fn pays(coordinator: &Coordinator, plan: &Plan) -> bool {
     let leader = |key: &base::Key| coordinator.sender.far_leaseholder(key);
     matches!(plan.form, Form::OneRange | Form::Staged)
         && (1..=SPANS_MAX.get()).contains(&plan.elsewhere.len())
-        && coordinator.settings.version.is_active(Version::RELEASE_0_3)
         && plan.parts.iter().map(|part| part.bytes).sum::<u64>() <= BYTES_MAX.get()
         && leader(&plan.elsewhere[0].start)
             .is_some_and(|node| plan.parts.iter().all(|part| leader(&part.first) == Some(node)))

@@ -214,7 +214,6 @@ pub struct Machine {
     failure: Option<Outcome>,
     answered: bool,
     may_forward: bool,
-    extends_deadline: bool,
     is_first_attempt: bool,
     clean: Option<Cleanup>,
     actions: Vec<Action>,
@@ -248,17 +247,10 @@ impl Machine {
             failure: None,
             answered: false,
             may_forward: false,
-            extends_deadline: false,
             is_first_attempt: false,
             clean: None,
             actions: Vec::new(),
         }
-    }
-
-    /// Lets the deadline of an open commit run from its last progress, so that it may take any time (T5a). Older nodes
-    /// assume that each commit ends within one deadline.
-    pub fn allow_extensions(&mut self) {
-        self.extends_deadline = self.plan.form == Form::Open;
     }
 
     /// This is the first plan of its commit, so [`Machine::unleased_max_ts`] may cost it a second one.
@@ -373,8 +365,9 @@ impl Machine {
 
     fn on_answer(&mut self, sent: Sent, answer: Result<Response, KvError>) {
         self.note_confirmation(sent, &answer);
-        // A validation has no deadline. Even after one that has failed, the record needs time.
-        if self.extends_deadline && (answer.is_ok() || sent == Sent::Validate) {
+        // T5a: the deadline of an open commit runs from its last progress, so that it may take any time. A validation
+        // has no deadline. Even after one that has failed, the record needs time.
+        if self.plan.form == Form::Open && (answer.is_ok() || sent == Sent::Validate) {
             self.deadline = self.now.add(self.setup.deadline);
         }
         if !matches!(answer, Err(KvError::Unavailable { .. })) {
@@ -586,10 +579,7 @@ impl Machine {
             }
             // It is no conflict, and would be as late if it ran again.
             KvError::DeadlinePassed { .. } if open => {
-                let why = match self.extends_deadline {
-                    true => "a part of the transaction could not be written in that time".to_owned(),
-                    false => "the transaction is too large to commit in that time".to_owned(),
-                };
+                let why = "a part of the transaction could not be written in that time".to_owned();
                 let waited = self.setup.deadline;
                 self.abort(Outcome::Failed(Error::Unavailable { waited, why }));
             }

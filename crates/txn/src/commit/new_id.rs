@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use base::Key;
-use base::version::Version;
 use proto::{PassLocksRequest, Request};
 
 use crate::transaction::Transaction;
@@ -29,5 +28,5 @@ pub(super) async fn take(txn: &mut Transaction) {
 fn keeps_locks(txn: &Transaction) -> bool {
     // The row of a counter must not stay locked during the next prepares, unless the commit would fail without its locks.
     let is_wanted = txn.deferred.is_empty() || txn.guards.locked_keys().next().is_some();
-    is_wanted && txn.holds_locks() && txn.coordinator.settings.version.is_active(Version::RELEASE_0_4)
+    is_wanted && txn.holds_locks()
 }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::trace::{self, Kind};
-use base::version::Version;
 use base::{Key, Span, Timestamp, round_trips};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -192,14 +191,9 @@ async fn drive(
     if attempt == 0 {
         machine.note_first_attempt();
     }
-    if settings.version.is_active(Version::RELEASE_0_4) {
-        machine.allow_extensions();
-    }
     // A transaction that meets the intents waits for this registration until the record is decided.
     let live = machine.may_stage().then(|| coordinator.live.register(txn.txn.id));
     let promiser = (form == Form::Open).then(|| coordinator.promises.open(txn.txn.id));
-    // Leaseholders ask for a promise only if the number of an intent says so.
-    let promises = promiser.is_some() && settings.version.is_active(Version::RELEASE_0_3);
     let (mut ahead, mut divisions) = (ReadAhead::default(), BTreeMap::<Sent, Division>::new());
     let settle = || lease.iter().for_each(|lease| lease.settle());
     let mut pending: FuturesUnordered<Pending> = FuturesUnordered::new();
@@ -227,7 +221,8 @@ async fn drive(
                 Action::Send { sent, command, tries } => {
                     match request(txn, start_ts, &machine, &lease, &mut ahead, command) {
                         Ok(Request::Prepare(mut request)) if form == Form::Open => {
-                            request.number += if promises { Intent::OPEN_NUMBERS } else { 0 };
+                            // Leaseholders ask for a promise only if the number of an intent says so.
+                            request.number += Intent::OPEN_NUMBERS;
                             let division = divisions.entry(sent).or_default().clone();
                             let claims = txn.unlisted_among(&request.writes);
                             pending.push(send_divided(

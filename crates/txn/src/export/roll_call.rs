@@ -4,7 +4,6 @@
 
 use std::time::Duration;
 
-use base::version::Version;
 use base::{NodeId, Span, Timestamp};
 use futures::future::join_all;
 use proto::{RollCall, RosterPage};
@@ -45,9 +44,6 @@ impl Coordinator {
     pub(super) async fn parts_to_export(&self, export: &ExportOptions) -> Vec<Span> {
         let whole = vec![export.span.clone()];
         let Some(peers) = &self.peers else { return whole };
-        if !self.settings.version.is_active(Version::RELEASE_0_4) {
-            return whole;
-        }
         if self.has_few_ranges(&export.span).await {
             let last = self.last_roll_call.try_lock().ok().filter(|last| last.serves(export));
             return last.map_or(whole, |last| last.idle.changed_parts(&export.span, export.after));

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use base::version::{ClusterVersion, Version};
 use base::{Key, Span};
 use bytes::Bytes;
 use proto::*;
@@ -105,17 +104,6 @@ async fn a_lost_claim_costs_a_conflict() {
     insert(&mut second, &["k"]).await.unwrap();
     second.commit().await.unwrap();
     assert!(matches!(first.commit().await, Err(Error::Conflict { .. })));
-}
-
-#[tokio::test(start_paused = true)]
-async fn during_an_upgrade_validation_alone_keeps_keys_unique() {
-    let version = ClusterVersion::new(Version::PLACEMENT);
-    let (_, coordinator) = cluster(Settings { version, ..Settings::default() });
-    let (mut first, mut second) = (begin(&coordinator), begin(&coordinator));
-    insert(&mut first, &["k"]).await.unwrap();
-    insert(&mut second, &["k"]).await.unwrap();
-    first.commit().await.unwrap();
-    assert!(matches!(second.commit().await, Err(Error::Conflict { .. })));
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use base::version::{ClusterVersion, Version};
 use base::{Key, NodeId, ProcessId, Span, Timestamp, TxnId};
 use hybrid_clock::Clock;
 use proto::{
@@ -51,15 +50,14 @@ struct World {
 
 impl World {
     /// Each range has ten rows.
-    fn new(ranges: usize, version: Version) -> World {
+    fn new(ranges: usize) -> World {
         let began = Instant::now();
         let physical = move || 1_000_000_000_000 + u64::try_from(began.elapsed().as_nanos()).unwrap();
         let clock = Clock::in_memory(Arc::new(physical), Duration::from_millis(250));
         let splits: Vec<Key> = (1..ranges).map(|range| key(10 * range)).collect();
         let kv = LocalKv::new(clock.clone(), &splits, range::Settings::default());
         let wire = Arc::new(Wire { kv: kv.clone(), is_broken: AtomicBool::new(false) });
-        let settings =
-            Settings { page_bytes: PAGE_BYTES, version: ClusterVersion::new(version), ..Settings::default() };
+        let settings = Settings { page_bytes: PAGE_BYTES, ..Settings::default() };
         World {
             coordinator: support::coordinator(1, wire.clone(), Arc::new(kv), clock, settings, None),
             wire,
@@ -92,7 +90,7 @@ async fn rest_of(mut stream: ExportStream) -> Vec<(Key, Timestamp)> {
 
 #[tokio::test(start_paused = true)]
 async fn idle_ranges_are_asked_at_the_same_time() {
-    let world = World::new(1_280, Version::NEWEST);
+    let world = World::new(1_280);
     let after = world.now();
     let commit_ts = world.put([5, 7_000]).await;
     world.coordinator.settled().await;
@@ -104,7 +102,7 @@ async fn idle_ranges_are_asked_at_the_same_time() {
 
 #[tokio::test(start_paused = true)]
 async fn an_export_goes_on_after_errors_cancellations_and_splits() {
-    let world = World::new(20, Version::NEWEST);
+    let world = World::new(20);
     let (after, mut expected) = (world.now(), Vec::new());
     for _ in 0..15 {
         let commit_ts = world.put(0..200).await;
@@ -133,7 +131,7 @@ async fn an_export_goes_on_after_errors_cancellations_and_splits() {
 #[tokio::test(start_paused = true)]
 async fn an_abandoned_commit_is_exported_if_all_of_its_prepares_exist() {
     for prepared in [&[0, 10][..], &[0]] {
-        let world = World::new(2, Version::NEWEST);
+        let world = World::new(2);
         let (after, commit_ts) = (world.now(), world.now());
         let txn = TxnRef { id: TxnId(7), age: after, coordinator: NodeId(2), process: ProcessId(1) };
         let evidence = [0, 10].map(|row| Evidence { key: key(row), number: 1 + row as u32 }).to_vec();
@@ -162,7 +160,7 @@ async fn an_abandoned_commit_is_exported_if_all_of_its_prepares_exist() {
 
 #[tokio::test(start_paused = true)]
 async fn a_timestamp_in_the_future_moves_no_clock() {
-    let world = World::new(1, Version::NEWEST);
+    let world = World::new(1);
     let (after, clock) = (world.now(), world.coordinator.clock());
     for upto in [after.add(Duration::from_secs(1)), Timestamp::MAX] {
         let refused = world.export(after, upto).next_page().await;
@@ -171,11 +169,4 @@ async fn a_timestamp_in_the_future_moves_no_clock() {
     // The clock of another node may be so far ahead.
     assert_eq!(rest_of(world.export(after, after.add(Duration::from_millis(200)))).await, []);
     assert!(clock.last().wall <= clock.physical());
-}
-
-#[tokio::test(start_paused = true)]
-async fn older_nodes_get_no_export() {
-    let world = World::new(1, Version::PLACEMENT);
-    let refused = world.export(world.now(), world.now()).next_page().await;
-    assert!(matches!(&refused, Err(Error::User(error)) if error.code() == "55000"), "{refused:?}");
 }
