@@ -10,7 +10,6 @@ use datum::{Batch, Datum, Result, Type};
 use exec_operators::Cx;
 use exec_operators::dml::foreign_keys;
 use exec_state::error::corrupt;
-use exec_state::pushdown::can_send;
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 use txn::ScanOptions;
@@ -34,7 +33,7 @@ pub fn first_violation(
     condition: &Expr,
     cx: &Cx<'_>,
 ) -> Result<Option<ScanOptions>> {
-    if !can_send(condition, cx.node) || condition.calls_routine() || !has_default_formats(cx) {
+    if !condition.is_immutable() || condition.calls_routine() || !has_default_formats(cx) {
         return Ok(None);
     }
     // A leaseholder knows no privileges. The session reports the missing one when it evaluates the condition.

@@ -38,7 +38,6 @@ impl RowMapper {
                         None => Datum::Int8(node.next_rowid()),
                     });
                 }
-                node.require_readable(&row)?;
                 session.row_done();
                 rows.push(row);
             }
@@ -60,7 +59,6 @@ impl RowMapper {
     /// Computes the generated columns as the owner, who has chosen their expressions. After an error, `rows` ends before
     /// the row that has failed.
     async fn generate(&self, rows: &mut Vec<Vec<Datum>>, cx: &mut Cx<'_>) -> Result<()> {
-        let node = cx.node;
         let mut owner = AsOwner::restricted(&self.table, cx);
         let session = owner.cx().session().clone();
         let mut done: usize = 0;
@@ -70,7 +68,6 @@ impl RowMapper {
                     let value = expr.eval(row, eval)?;
                     row[*at] = value;
                 }
-                node.require_readable(row)?;
                 session.row_done();
                 done += 1;
             }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -135,7 +134,6 @@ impl Ddl<'_> {
                     if database.is_none() && role.is_none() {
                         return Err(limit.misplaced());
                     }
-                    self.node.require_version(Version::RELEASE_0_5, "a limit of a role or a database")?;
                     limit.parse(&text)?;
                     next.values.push((limit.name().to_owned(), text));
                 }
@@ -146,51 +144,15 @@ impl Ddl<'_> {
                 if ignores_change(&self.rights(), self.shared, setting, text.as_deref())? {
                     return Ok(());
                 }
-                let added = ["audit_log", "enforce_privileges", "log_min_duration_statement", "traceparent"];
-                if added.iter().any(|new| new.eq_ignore_ascii_case(setting)) {
-                    // A node of the first release refuses logins with a setting that it does not know.
-                    self.node.require_version(Version::SECURITY, "a default for this setting")?;
-                }
-                if text.is_some() && setting.eq_ignore_ascii_case(exec_state::settings::ISOLATION_LEVELS) {
-                    self.node.require_version(Version::RELEASE_0_3, "a default for this setting")?;
-                }
                 next.values.retain(|(name, _)| !name.eq_ignore_ascii_case(setting));
                 if let Some(value) = text {
                     // Checks the value as SET does.
                     exec_state::settings::Settings::default().set_default(setting, &value)?;
                     exec_state::state::tokens::check_token(self.node, setting, Some(&value))?;
-                    self.check_stored_setting(setting, &value)?;
                     next.values.push((setting.to_owned(), value));
                 }
             }
         }
         self.put(next.id, Descriptor::Settings(Arc::new(next)))
-    }
-
-    /// A node of version 0.2.0 refuses a login or a call that has a setting or a value which it does not know.
-    pub(super) fn check_stored_setting(&self, name: &str, value: &str) -> Result<()> {
-        const NEW: &[&str] = &[
-            "change_stream_delay",
-            "default_statistics_target",
-            "idempotency_key_ttl",
-            "idle_replication_slot_timeout",
-            "logical_decoding_work_mem",
-            "read_after",
-            "schema_change_batch_rows",
-            "schema_change_max_pause",
-            "schema_change_online_rows",
-            "wal_sender_timeout",
-        ];
-        if exec_state::settings::is_unknown_to_release_0_3(name, value) {
-            self.node.require_version(Version::RELEASE_0_4, "a default for this setting")?;
-        }
-        if exec_state::settings::is_obsolete(name) {
-            self.node.require_version(Version::RELEASE_0_5, "a default for this setting")?;
-        }
-        let has_zone_rules = name.eq_ignore_ascii_case("timezone") && value.contains(',');
-        if has_zone_rules || NEW.iter().any(|new| name.eq_ignore_ascii_case(new)) {
-            self.node.require_version(Version::RELEASE_0_3, "a default for this setting")?;
-        }
-        Ok(())
     }
 }

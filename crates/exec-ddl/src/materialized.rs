@@ -119,7 +119,6 @@ impl Ddl<'_> {
             {
                 return Err(contains_nulls(table, &table.columns[at].name, &cx));
             }
-            rows.rows().try_for_each(|row| cx.node.require_readable(row))?;
             let all: Vec<&[Datum]> = rows.rows().collect();
             writer.insert(&all, &mut cx).await?;
             count += all.len() as u64;

@@ -130,7 +130,7 @@ impl Ddl<'_> {
             return self.defer_rewrite(old, &new, columns).await.map(|()| new);
         }
         if !new.is_partitioned() {
-            self.tx.note_for_streams(self.node, &new, TableEvent::Rewritten)?;
+            self.tx.note_for_streams(&new, TableEvent::Rewritten)?;
         }
         let mut cx = self.cx();
         let mut scan = TableScan::new(old, &mut cx)?;

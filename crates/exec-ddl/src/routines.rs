@@ -113,7 +113,6 @@ impl Ddl<'_> {
             check_setting(&rights, self.node.config.secure, name, Some(value))?;
             if !matches!(name.as_str(), "role" | "session_authorization") {
                 *name = self.shared.settings().set(name, Some(value))?;
-                self.check_stored_setting(name, value)?;
             }
         }
         let routine = Arc::new(routine);
@@ -135,8 +134,7 @@ impl Ddl<'_> {
             self.refresh();
             self.shared.change_settings(|now| *now = settings);
         }
-        self.state.calls.runner.validate(routine, &self.state.session)?;
-        self.state.session.check_storable()
+        self.state.calls.runner.validate(routine, &self.state.session)
     }
 }
 

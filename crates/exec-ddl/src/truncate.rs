@@ -87,7 +87,7 @@ impl Ddl<'_> {
             let old = self.table(id)?;
             self.replace_storage(&old).await?;
             self.destroyed.push(id);
-            self.tx.note_for_streams(self.node, &old, TableEvent::Truncated { cascade, restart_identity })?;
+            self.tx.note_for_streams(&old, TableEvent::Truncated { cascade, restart_identity })?;
             if restart_identity {
                 for sequence in self.catalog().owned_sequences(&old, None) {
                     let sequence = self.catalog().sequence_by_id(sequence).cloned();

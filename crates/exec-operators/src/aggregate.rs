@@ -336,14 +336,10 @@ impl<'p> PushedAggregate<'p> {
             None => true,
             Some(index) => index.covered.get(column as usize).copied().unwrap_or(false),
         };
-        let here = |expr: &Expr| {
-            pushdown::can_send(expr, cx.node) && expr.columns().iter().all(|column| covered(*column))
-        };
+        let here = |expr: &Expr| expr.is_immutable() && expr.columns().iter().all(|column| covered(*column));
         let possible = groups.iter().all(here)
             && filter.iter().all(here)
-            && calls.iter().all(|call| {
-                pushdown::can_send_aggregate(call, cx.node) && call.args.iter().chain(&call.filter).all(here)
-            });
+            && calls.iter().all(|call| call.has_partial() && call.args.iter().chain(&call.filter).all(here));
         if !possible {
             return Ok(None);
         }

@@ -11,7 +11,6 @@
 //! it has read is unchanged there. Otherwise the statement conflicts and is retried. READ COMMITTED [evaluates the row
 //! again](super::recheck) instead.
 
-use base::version::Version;
 use base::{Key, Timestamp};
 use catalog::TableLayout;
 use datum::{Batch, Datum, Result};
@@ -186,7 +185,7 @@ impl Operator for LockRows<'_> {
                 };
                 let chunk = usize::try_from(wanted).unwrap_or(usize::MAX).max(1);
                 let (locked, later) = match self.targets {
-                    [target] if batch.len() > chunk && skips_in_one_request(target, cx) => {
+                    [target] if batch.len() > chunk && target.wait == LockWaitPolicy::SkipLocked => {
                         lock_first_free(batch, target, chunk, *as_of, cx).await?
                     }
                     targets => {
@@ -232,10 +231,6 @@ fn member_key(values: &[Datum], cx: &Cx<'_>) -> Result<Key> {
         return cx.layout(table)?.key_of(&key.fields);
     }
     Err(datum::Error::internal("a row to be locked does not come from a table"))
-}
-
-fn skips_in_one_request(target: &LockTarget, cx: &Cx<'_>) -> bool {
-    target.wait == LockWaitPolicy::SkipLocked && cx.node.version.is_active(Version::RELEASE_0_3)
 }
 
 /// SKIP LOCKED: locks at most `wanted` rows of a batch. Returns them, and the rows that it has not tried.

@@ -118,15 +118,8 @@ impl<'p> Lookup<'p> {
                 .map(|_| HomeSearch::with_filter(&layout.primary, filter.as_ref(), cx));
             Source::Points { fetcher, filter }
         } else {
-            let mut scan = scan::Open::of_index(
-                self.right,
-                layout.clone(),
-                self.right.index,
-                filter,
-                None,
-                false,
-                cx.node,
-            )?;
+            let mut scan =
+                scan::Open::of_index(self.right, layout.clone(), self.right.index, filter, None, false)?;
             let one_decides = self.is_semi() && self.residual.is_none();
             let limit = one_decides.then_some(1);
             scan.restart(Vec::new(), limit, limit.unwrap_or(0));

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use base::version::Version;
 use catalog::DescriptorId;
 use datum::Result;
 use exec_state::table_locks::{Fence, Locker, Mode, Wait};
@@ -14,14 +13,10 @@ pub const SHORT_DRAIN: Duration = Duration::from_millis(100);
 
 impl Cx<'_> {
     /// Keeps new writers out of a table until the transaction ends, and moves the snapshot behind those that have ended.
-    /// Returns `false` if the cluster has no table locks yet.
-    pub(crate) async fn lock_instead_of_rows(&mut self, table: DescriptorId) -> Result<bool> {
-        if !self.node.version.is_active(Version::RELEASE_0_3) {
-            return Ok(false);
-        }
+    pub(crate) async fn lock_instead_of_rows(&mut self, table: DescriptorId) -> Result<()> {
         let shared = self.state.session.shared.clone();
         let mut locker = Locker { node: self.node, shared: &shared, tx: &mut self.tx };
         locker.lock(&[(table, Mode::Exclusive)], Wait::Drain(SHORT_DRAIN), Fence::Never).await?;
-        Ok(true)
+        Ok(())
     }
 }

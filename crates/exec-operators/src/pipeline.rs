@@ -15,7 +15,6 @@ mod stages;
 use std::sync::Arc;
 
 use base::Span;
-use base::version::Version;
 use datum::{Result, RowLayout, Type};
 use exec_state::counters::ScanTarget;
 use exec_state::hot_rows::ReadLocking;
@@ -56,9 +55,9 @@ pub(super) fn is_large(plan: &Plan) -> bool {
     plan.cost >= f64::from(LARGE_COST.get())
 }
 
-/// Whether all nodes understand joins in programs, and the session allows them.
+/// Whether the session allows joins in programs.
 pub(super) fn is_enabled(cx: &Cx<'_>) -> bool {
-    cx.node.version.is_active(Version::RELEASE_0_3) && !has_setting("enable_parallel_hash", "off", cx)
+    !has_setting("enable_parallel_hash", "off", cx)
 }
 
 /// Whether the session allows only one thread for a scan.
@@ -159,7 +158,7 @@ impl Pipeline {
         let is_covered = table.index(scan.index).is_none_or(|index| {
             needed.iter().all(|column| index.covered.get(*column as usize) == Some(&true))
         });
-        if !is_covered || !filter.iter().all(|filter| pushdown::can_send(filter, cx.node)) {
+        if !is_covered || !filter.iter().all(Expr::is_immutable) {
             return Ok(None);
         }
         let layout = table.row_layout(scan.index)?.clone();
@@ -296,7 +295,7 @@ impl Pipeline {
                 let Some(pushed) = over_row(expr, &self.columns, cx)? else { return Ok(None) };
                 *expr = pushed;
             }
-            if !pushdown::can_send_aggregate(call, cx.node) {
+            if !call.has_partial() {
                 return Ok(None);
             }
         }
@@ -338,7 +337,7 @@ impl Pipeline {
 /// An expression over these columns as one over the row of the program. `None` if a leaseholder cannot evaluate it.
 fn over_row(expr: &Expr, columns: &[Expr], cx: &Cx<'_>) -> Result<Option<Expr>> {
     let expr = pushdown::fold(expr, &cx.eval())?;
-    let is_sent = pushdown::can_send(&expr, cx.node);
+    let is_sent = expr.is_immutable();
     let mut replace = |part: Expr| {
         let Expr::Column(at, ty) = part else { return part };
         match columns.get(at as usize) {

@@ -165,7 +165,8 @@ impl<'p> LockNewest<'p> {
             let is_bulk = self.purpose == Purpose::Change && self.rows_found >= BATCH_ROWS.get();
             // Joined guards also cover the rows in between, so any writer of the table could fail the commit.
             if is_bulk && !self.has_table_lock && (has_too_many || cx.tx.txn.is_short_of_guards()) {
-                self.has_table_lock = cx.lock_instead_of_rows(table.table.id).await?;
+                cx.lock_instead_of_rows(table.table.id).await?;
+                self.has_table_lock = true;
             }
             if self.has_table_lock && has_too_many {
                 cx.tx.txn.require_snapshot_versions(&keys).await?;
@@ -189,8 +190,7 @@ impl<'p> LockNewest<'p> {
             }
             first_changed = Some(changed[0].key.clone());
             // A change that cannot restart fails, rather than miss a row.
-            let restarts =
-                cx.state.may_restart || self.purpose == Purpose::Change && cx.tx.all_nodes_mark_rows();
+            let restarts = cx.state.may_restart || self.purpose == Purpose::Change;
             if untraced.is_some() && restarts {
                 self.stale = untraced;
                 continue;

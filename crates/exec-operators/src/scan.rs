@@ -300,7 +300,7 @@ impl Open {
             true => plan.first_rows.unwrap_or(0).max(SKIP_LOCKED_ROWS.get()),
             false => limit.or(plan.first_rows).unwrap_or(0),
         };
-        let mut open = Open::of_index(plan, layout, index_id, filter, lock, plan.skips_locked, cx.node)?;
+        let mut open = Open::of_index(plan, layout, index_id, filter, lock, plan.skips_locked)?;
         open.target = target;
         open.restart(spans, limit, first_rows);
         open.watch = Watch::begin(plan, open.program.as_mut(), &mut open.first_rows, cx);
@@ -358,7 +358,6 @@ impl Open {
         filter: Option<Expr>,
         lock: Option<LockOptions>,
         untracked: bool,
-        node: &exec_state::node::Node,
     ) -> Result<Open> {
         let primary = catalog::layout::is_primary_index(&plan.table, index_id);
         let index = layout.row_layout(index_id)?;
@@ -367,7 +366,7 @@ impl Open {
             Some(index) => index.covered.get(column as usize).copied().unwrap_or(false),
         };
         let split = match filter {
-            Some(filter) => pushdown::split(filter, node, covered),
+            Some(filter) => pushdown::split(filter, covered),
             None => pushdown::Split::default(),
         };
         let needed = plan

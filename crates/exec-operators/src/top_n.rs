@@ -6,7 +6,6 @@
 //! ```
 //! The sort is the same with and without this, and only gets fewer rows. See docs/internals/execution.md.
 
-use base::version::Version;
 use datum::Result;
 use datum::error::sqlstate;
 use sql::effects::volatile;
@@ -97,10 +96,6 @@ impl FirstRows<'_> {
             First::OfEach(partition_keys) => (Some(1), Ranking { partition_keys, rank: Rank::RowNumber }),
         };
         let Some(limit) = limit.filter(|rows| (1..=TOP_ROWS_MAX.get()).contains(rows)) else { return Ok(()) };
-        let since = if ranking == Ranking::default() { Version::RELEASE_0_4 } else { Version::RELEASE_0_5 };
-        if !cx.node.version.is_active(since) {
-            return Ok(());
-        }
         if let Some(colocation) = Colocation::of_input(self.plan).filter(|found| found.stages.is_some()) {
             let keys = keys.iter().map(|key| (key.expr.clone(), key.desc, key.nulls_first)).collect();
             let answer = Answer::First(TopN { keys, limit, ranking });

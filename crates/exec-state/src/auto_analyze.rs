@@ -14,7 +14,6 @@ use std::time::Duration;
 
 use base::Key;
 use base::map::HashMap;
-use base::version::Version;
 use catalog::{
     DescriptorId, RelationKind, SessionCatalog, Snapshot, TableDescriptor, TableLayout, encoding, keys,
 };
@@ -85,9 +84,6 @@ impl Node {
     /// If the catalog or the statistics cannot be read.
     pub fn analyze_changed_tables(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            if !self.version.is_active(Version::PLACEMENT) {
-                return Ok(());
-            }
             self.read_statistics().await?;
             self.delete_orphaned_statistics().await?;
             self.sequences.forget_dropped(&self.catalog.latest());

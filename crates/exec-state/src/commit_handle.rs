@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use ::jobs::{JobId, Standing};
 use base::encoding::Hex;
-use base::version::Version;
 use catalog::keys;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -123,16 +122,16 @@ impl Node {
         }
     }
 
-    /// Reads the secret as soon as the cluster version has it, unless the node has got it at its start.
+    /// Reads the secret, if a full disk has kept the node from getting it at its start.
     pub fn await_handle_secret(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            while !self.version.is_active(Version::RELEASE_0_3) || self.load_handle_secret().await.is_err() {
+            while self.load_handle_secret().await.is_err() {
                 tokio::time::sleep(LOOK_EVERY).await;
             }
         })
     }
 
-    /// The secret of the cluster. The first node that asks for it makes it. Needs cluster version 6.
+    /// The secret of the cluster. The first node that asks for it makes it.
     pub(crate) async fn load_handle_secret(&self) -> Result<&Secret> {
         if let Some(secret) = self.handle_secret.get() {
             return Ok(secret);

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::encoding::{put_bytes, put_u64, take_bytes, take_u64};
-use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use catalog::{ShardGroup, TableSpans, keys};
@@ -181,7 +180,7 @@ impl CommitTimes {
 async fn committed_by(node: &Node, key: &Key, record: &Record) -> txn::Result<u64> {
     let commit_max = nanos(node.config.commit_max);
     let expected = record.at.saturating_add(commit_max);
-    if record.is_dated || commit_max == 0 || !node.version.is_active(Version::RELEASE_0_4) {
+    if record.is_dated || commit_max == 0 {
         return Ok(expected);
     }
     let upto = node.coordinator.clock().wait_now().await?;

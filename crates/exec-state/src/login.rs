@@ -165,7 +165,6 @@ impl Node {
                 let stored = self.first_settings(&catalog, database, role.id, &[])?.get(name);
                 settings.set_default(name, &stored.unwrap_or_default())?;
             }
-            crate::state::isolation::check_version(self, name, Some(value))?;
             crate::state::tokens::check_token(self, name, Some(value))?;
         }
         let is_role = |setting: &&(String, String)| setting.0.eq_ignore_ascii_case("role");

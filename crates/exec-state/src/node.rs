@@ -362,12 +362,10 @@ impl Node {
     pub fn bootstrap(self: &Arc<Self>) -> BoxFuture<'_, datum::Result<()>> {
         Box::pin(async move {
             self.catalog.bootstrap().await?;
-            if self.version.is_active(Version::RELEASE_0_3) {
-                match self.load_handle_secret().await {
-                    // A node must start on a full disk too. `await_handle_secret` tries again.
-                    Err(error) if error.code() != datum::error::sqlstate::DISK_FULL => return Err(error),
-                    _ => {}
-                }
+            match self.load_handle_secret().await {
+                // A node must start on a full disk too. `await_handle_secret` tries again.
+                Err(error) if error.code() != datum::error::sqlstate::DISK_FULL => return Err(error),
+                _ => {}
             }
             self.load_cluster_settings().await?;
             self.join_roll().await;

@@ -1,12 +1,11 @@
 //! Stores the [`catalog::Choices`] of views, policies and standard bodies from before cluster version 8.
 //!
-//! Each node looks for them when it has learned of that version, and after it has committed one: a restore or the copy
+//! Each node looks for them when it starts, and after it has committed one: a restore or the copy
 //! of a template can bring them. The choices are those that each reader makes until then, so no result changes.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::version::Version;
 use catalog::{Choices, Descriptor, DescriptorId, SessionCatalog, Snapshot};
 use datum::{FormatSettings, Result};
 use proto::BoxFuture;
@@ -17,7 +16,7 @@ use crate::node::Node;
 use crate::state::{Dependence, ReadsAt, Tx};
 use crate::stored_catalog::VERSION_WAIT_MAX;
 
-/// The pause between two looks at the cluster version, and after a failure.
+/// The pause after a failure.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The descriptors of one transaction. Other DDL cannot commit while it binds them.
 const BATCH: usize = 32;
@@ -26,9 +25,6 @@ impl Node {
     /// Stores the choices of older definitions, in an endless loop. The owner of the node runs it as a task.
     pub fn store_choices_in_background(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            while !self.version.is_active(Version::RELEASE_0_5) {
-                tokio::time::sleep(PAUSE).await;
-            }
             loop {
                 match store_all(&self).await {
                     Ok(()) => self.older_definitions.notified().await,

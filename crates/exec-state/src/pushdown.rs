@@ -3,15 +3,11 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use datum::volatility::Volatility;
 use datum::{Datum, Result, Type};
-use sql_eval::aggregate::AggregateCall;
 use sql_eval::expr::InList;
 use sql_eval::function::{Comparison, Function};
-use sql_eval::{EvalContext, Expr, released};
-
-use crate::node::Node;
+use sql_eval::{EvalContext, Expr};
 
 base::threshold! {
     /// `= ANY` of this many values uses a set. For fewer, a linear search is as fast.
@@ -89,21 +85,6 @@ fn fold_stable(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
     }
 }
 
-/// Whether a leaseholder can evaluate an expression (after `fold`). During an upgrade it may run an older release.
-pub fn can_send(expr: &Expr, node: &Node) -> bool {
-    expr.is_immutable()
-        && (node.version.is_active(Version::RELEASE_0_3) || released::has_expression(expr))
-        && (node.version.is_active(Version::RELEASE_0_4) || !sql_eval::recent::is_expression(expr))
-}
-
-/// Whether a leaseholder can compute the partial states of an aggregate.
-pub fn can_send_aggregate(call: &AggregateCall, node: &Node) -> bool {
-    let is_released = || released::has_function(call.function.oid, call.function.name);
-    call.has_partial()
-        && (node.version.is_active(Version::RELEASE_0_3) || is_released())
-        && (node.version.is_active(Version::RELEASE_0_4) || !sql_eval::recent::is_function(call.function.oid))
-}
-
 /// The two parts of a filter.
 #[derive(Default)]
 pub struct Split {
@@ -114,9 +95,9 @@ pub struct Split {
 }
 
 /// Splits a filter (after `fold`) into the part that can be pushed down and the rest.
-pub fn split(filter: Expr, node: &Node, available: impl Fn(u32) -> bool) -> Split {
+pub fn split(filter: Expr, available: impl Fn(u32) -> bool) -> Split {
     let pushable =
-        |expr: &Expr| can_send(expr, node) && expr.columns().iter().all(|column| available(*column));
+        |expr: &Expr| expr.is_immutable() && expr.columns().iter().all(|column| available(*column));
     if pushable(&filter) {
         return Split { pushed: Some(filter), kept: None };
     }

@@ -5,7 +5,6 @@
 //! ([`crate::idempotency`]), and loses it here.
 
 use ::jobs::{OwnedSchedule, Recurrence};
-use base::version::Version;
 use catalog::{Descriptor, DescriptorId, Snapshot, TableDescriptor};
 use proto::BoxFuture;
 use sql::deparse::{quote_identifier, quote_string};
@@ -28,7 +27,7 @@ pub(crate) fn write_schedules<'a>(tx: &'a mut Tx, node: &'a Node) -> BoxFuture<'
             }
             let is_dropped_database =
                 tx.committed_catalog().database_by_id(id).is_some() && tx.catalog.get(id).is_none();
-            if is_dropped_database && node.version.is_active(Version::RELEASE_0_3) {
+            if is_dropped_database {
                 changes.push((id, None));
             }
         }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use base::map::HashMap;
 use base::memory::Reservation;
-use base::version::Version;
 use catalog::{Distribution, TableDescriptor, TableStatistics};
 use datum::row::Decoder;
 use datum::{Datum, Result, RowLayout};
@@ -65,7 +64,7 @@ impl Sample {
     ) -> BoxFuture<'a, Result<Sample>> {
         Box::pin(async move {
             let (node, session) = (analyzer.node, analyzer.session);
-            let row_limit = if node.version.is_active(Version::RELEASE_0_4) { FETCHED_ROWS.get() } else { 0 };
+            let row_limit = FETCHED_ROWS.get();
             let options = ScanOptions {
                 row_limit,
                 byte_limit: PAGE_BYTES,
@@ -75,7 +74,7 @@ impl Sample {
             };
             let mut sample = Sample::new(analyzer, layout, keys);
             let fetched = sample.read(tx.scan_spans(layout.spans(), options), row_limit, tx, session).await?;
-            if row_limit == 0 || fetched < row_limit {
+            if fetched < row_limit {
                 return Ok(sample);
             }
             sample = Sample::new(analyzer, layout, keys);

@@ -23,7 +23,7 @@ const READ_BYTES_MIN: u64 = 2 << 30;
 /// … and so many ranges. Otherwise the histogram of a column that follows the primary key would have wide gaps.
 const READ_RANGES_MIN: usize = 100;
 
-/// The part of a table from which a sample is drawn. Needs cluster version 7.
+/// The part of a table from which a sample is drawn.
 pub struct SampleSource {
     layout: Arc<RowLayout>,
     spans: Vec<Span>,

@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, Weak};
 
-use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
@@ -52,9 +51,8 @@ impl Node {
         self.service(|all| &all.publisher)
     }
 
-    /// `None` below the cluster version that has subscriptions.
     pub fn subscriptions(&self) -> Option<Arc<dyn Subscriptions>> {
-        self.service(|all| &all.subscriptions).filter(|_| self.version.is_active(Version::RELEASE_0_3))
+        self.service(|all| &all.subscriptions)
     }
 
     fn service<T: ?Sized>(&self, choose: fn(&Services) -> &Option<Weak<T>>) -> Option<Arc<T>> {

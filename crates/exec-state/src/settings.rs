@@ -24,9 +24,7 @@ use sql::statement::IsolationLevel;
 
 use crate::audit::Classes;
 use crate::time::{from_decimal, to_decimal};
-pub use connection::is_unknown_to_release_0_3;
 pub use identity::{Identity, Role};
-pub use without_effect::is_obsolete;
 
 /// The valid values of a setting.
 #[derive(Clone, Copy, Debug, PartialEq)]

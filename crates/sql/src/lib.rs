@@ -47,7 +47,7 @@ pub use crate::bind::current_of::{CURRENT_OF, CURSOR_KEY_CALL};
 pub use crate::bind::duplicates::{check_duplicate_call, extension_with_auxiliary, extension_with_routine};
 pub use crate::bind::exactly_once::{COMMIT_STATUS, EXACTLY_ONCE_FUNCTIONS};
 pub use crate::bind::exclusion_operator;
-pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
+pub use crate::bind::extension::{EXTENSION_FUNCTIONS, RESET_STATEMENTS};
 pub use crate::bind::index_key_name;
 pub use crate::bind::literals::InferredParam;
 pub use crate::bind::messages::MESSAGE_FUNCTIONS;
@@ -105,7 +105,6 @@ pub const SESSION_FUNCTIONS: &[&str] = &[
     CURRENT_OF,
     IDENTITY_NEXTVAL,
     KEY_OF_ROW,
-    MAY_RESET_STATEMENTS,
     PIN_PLAN,
     PUBLISHER_CALL,
     RESET_STATEMENTS,

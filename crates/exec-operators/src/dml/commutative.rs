@@ -149,9 +149,7 @@ impl<'p> Increment<'p> {
         let Ok(mut update) = self.row_update(source, cx)? else { return Ok(false) };
         let (scan, mark) = (source.scan, cx.tx.txn.guard_mark());
         let layout = cx.layout(&scan.table)?;
-        if let Some(xmin) = cx.session().stored_xmin() {
-            add_xmin(&mut update, layout.primary_with_xmin.clone(), xmin);
-        }
+        add_xmin(&mut update, layout.primary_with_xmin.clone(), cx.session().written_xmin());
         let index = layout.secondary.iter().position(|index| index.id == scan.index);
         if let Some(index) = index {
             // The entry has no counter, so the commit may depend on it.

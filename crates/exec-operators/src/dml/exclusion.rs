@@ -114,12 +114,12 @@ impl<'t> Probe<'t> {
     }
 
     /// [`Probe::conflicts_with`] for a leaseholder, if it can evaluate that.
-    fn program(&self, cx: &Cx<'_>) -> Option<Arc<Program>> {
+    fn program(&self) -> Option<Arc<Program>> {
         let test = |&(at, ty, function): &(usize, Type, &'static Function)| {
             Expr::call(function, vec![Expr::Const(self.own[at].clone(), ty), Expr::Column(at as u32, ty)])
         };
         let filter = Expr::And(self.tests.iter().map(test).collect());
-        let is_sent = !self.tests.is_empty() && exec_state::pushdown::can_send(&filter, cx.node);
+        let is_sent = !self.tests.is_empty() && filter.is_immutable();
         let (layout, output) = (self.index.layout.clone(), Output::Rows(Vec::new()));
         is_sent.then(|| Arc::new(Program { layout, filter: Some(filter), output }))
     }
@@ -183,7 +183,7 @@ pub(crate) async fn conflict(
     while let Some((span, reverse, row_limit)) = scans.pop() {
         cx.yield_point().await?;
         // Under READ COMMITTED, new entries that do not conflict must not fail the commit.
-        let unmatched = cx.tx.txn.rules().checks_latest.then(|| probe.program(cx)).flatten();
+        let unmatched = cx.tx.txn.rules().checks_latest.then(|| probe.program()).flatten();
         let options = ScanOptions { unmatched, ..scan_options(reverse, row_limit) };
         cx.tx.txn.begin_check()?;
         let keys = cx.tx.txn.scan_keys(span.clone(), options).await;

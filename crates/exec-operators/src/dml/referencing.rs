@@ -315,7 +315,7 @@ fn search_periods(
     let (spans, mut program, counted) = search(layout, wanted, period, cx)?;
     let Some(ordinal) = period else { return Ok((spans, program, counted, None)) };
     let test = overlap_test(table, ordinal, periods)?;
-    if !has_column(&program.layout, ordinal) || !exec_state::pushdown::can_send(&test, cx.node) {
+    if !has_column(&program.layout, ordinal) || !test.is_immutable() {
         return Ok((spans, program, counted, Some(test)));
     }
     program.filter = Some(Expr::And(program.filter.take().into_iter().chain([test]).collect()));

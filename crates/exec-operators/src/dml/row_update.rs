@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::TableDescriptor;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, RowLayout, Type};
-use exec_state::pushdown::{can_send, fold};
+use exec_state::pushdown::fold;
 use sql_eval::program::{OnRow, RowCheck};
 use sql_eval::{Expr, RowUpdate};
 
@@ -20,7 +20,7 @@ pub fn all_immutable<'e>(
     let mut out = Vec::new();
     for expr in exprs {
         let expr = fold(expr, &eval)?;
-        if !can_send(&expr, cx.node) {
+        if !expr.is_immutable() {
             return Ok(None);
         }
         out.push(expr);
@@ -29,15 +29,6 @@ pub fn all_immutable<'e>(
 }
 
 pub fn assignments(set: &[(usize, Expr)], cx: &Cx<'_>) -> Result<Option<Vec<(u32, Expr)>>> {
-    // During an upgrade the gateway must see these values, because older nodes cannot read all of them.
-    let may_be_recent = |ty: Type| {
-        ty.is_row() || matches!(ty, Type::Interval | Type::Builtin(datum::builtin::Builtin::JsonPath))
-    };
-    if !cx.node.version.is_active(base::version::Version::RELEASE_0_4)
-        && set.iter().any(|(_, value)| may_be_recent(value.ty().innermost()))
-    {
-        return Ok(None);
-    }
     let values = all_immutable(set.iter().map(|(_, expr)| expr), cx)?;
     Ok(values.map(|values| set.iter().map(|(ordinal, _)| *ordinal as u32).zip(values).collect()))
 }

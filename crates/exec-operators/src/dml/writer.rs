@@ -70,15 +70,10 @@ pub fn row_value(
 }
 
 /// Writes the rows and entries of an update, after its deletions. Each move comes with its position in `puts`.
-fn put_updated(
-    mut puts: Vec<(Key, Bytes)>,
-    moves: Vec<(Move, usize)>,
-    has_xmin: bool,
-    cx: &mut Cx<'_>,
-) -> Result<()> {
+fn put_updated(mut puts: Vec<(Key, Bytes)>, moves: Vec<(Move, usize)>, cx: &mut Cx<'_>) -> Result<()> {
     for (_, at) in &moves {
         let (key, value) = &mut puts[*at];
-        if has_xmin && cx.tx.reinserts(key)? {
+        if cx.tx.reinserts(key)? {
             *value = catalog::reinserted(value).into();
         }
     }
@@ -218,7 +213,6 @@ impl RowWriter {
         {
             return Err(violation::not_null(table, *ordinal, row, cx));
         }
-        cx.node.require_readable(row)?;
         let eval = cx.eval();
         for (name, condition) in checks {
             if condition.eval(row, &eval)?.as_bool() == Some(false) {
@@ -290,14 +284,14 @@ impl RowWriter {
         let mut puts: Vec<(Key, Bytes)> = Vec::with_capacity(rows.len());
         // The unique keys: the position of the index (`None`: the primary one), of the row, and in `puts`.
         let mut uniques: Vec<(Option<usize>, usize, usize)> = Vec::with_capacity(rows.len());
-        let (xmin, mut buffer) = (rows.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
+        let (xmin, mut buffer) = (rows.first().map(|_| cx.session().written_xmin()), Vec::new());
         for (i, row) in rows.iter().enumerate() {
             if self.hidden_key.is_none() {
                 uniques.push((None, i, puts.len()));
             }
             let key = self.layout.row_key(row)?;
             let mut value = row_value(&self.layout, row, xmin, &mut buffer)?;
-            if xmin.is_some() && cx.tx.reinserts(&key)? {
+            if cx.tx.reinserts(&key)? {
                 value = catalog::reinserted(&value).into();
             }
             puts.push((key, value));
@@ -443,7 +437,7 @@ impl RowWriter {
         let mut moved_entries: Vec<Key> = Vec::new();
         // The rows that get other keys, with their positions in `puts`.
         let (mut in_place, mut moves) = (0, Vec::new());
-        let (xmin, mut buffer) = (pairs.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
+        let (xmin, mut buffer) = (pairs.first().map(|_| cx.session().written_xmin()), Vec::new());
         {
             for (i, (old, new)) in pairs.iter().enumerate() {
                 let written = puts.len() + deletes.len();
@@ -459,7 +453,7 @@ impl RowWriter {
                     );
                     deletes.push(old_key.clone());
                     checks.push((new_key.clone(), i, None));
-                } else if xmin.is_some() && cx.tx.has_reinserted(&old_key)? {
+                } else if cx.tx.has_reinserted(&old_key)? {
                     value = catalog::reinserted(&value).into();
                 }
                 puts.push((new_key, value));
@@ -524,7 +518,7 @@ impl RowWriter {
             let rows: Vec<&[Datum]> = pairs.iter().map(|(_, new)| *new).collect();
             super::boxed(self.check_changed_keys(&checks, &rows, &moved, cx)).await?;
         }
-        put_updated(puts, moves, xmin.is_some(), cx)?;
+        put_updated(puts, moves, cx)?;
         cx.counters().changed(&self.layout.table, RowChange::Update(in_place), pairs.len());
         if unique::is_needed(self.table()) {
             let rows = pairs.iter().map(|(old, new)| (Some(*old), *new)).collect();

@@ -1,7 +1,6 @@
 //! The stored rows of system tables: pg_largeobject, pg_largeobject_metadata, and the comments in pg_description.
 
 use base::Key;
-use base::version::Version;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use datum::{Batch, Datum, Result};
 use exec_state::error::out_of_memory;
@@ -86,9 +85,6 @@ impl Operator for CatalogScan<'_> {
                     return Ok(Some(batch));
                 }
                 self.computed = None;
-                if !cx.node.version.is_active(Version::RELEASE_0_3) {
-                    return Ok(None);
-                }
                 if self.part == Part::Comment {
                     return Ok(Some(self.all_comments(cx).await?).filter(|all| !all.is_empty()));
                 }

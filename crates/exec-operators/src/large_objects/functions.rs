@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::DescriptorId;
 use catalog::access::Privileges;
 use datum::error::sqlstate;
@@ -179,7 +178,6 @@ impl<'a> Call<'a, '_> {
     /// `wanted`: the OID, or 0 for any.
     async fn create(&mut self, wanted: u32, bytes: &[u8]) -> Result<Datum> {
         self.check_writable()?;
-        self.cx.node.require_version(Version::RELEASE_0_3, "a large object")?;
         if wanted != 0 && self.store().find(wanted).await?.is_some() {
             let index = "pg_largeobject_metadata_oid_index";
             let message = format!("duplicate key value violates unique constraint \"{index}\"");

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::memory::Reservation;
-use base::version::Version;
 use datum::Result;
 use exec_state::counters::ScanTarget;
 use proto::BoxFuture;
@@ -84,8 +83,7 @@ impl<'p> ColocatedPlan<'p> {
         }
         let only_joins = all.parts.iter().all(|part| part.scan.stages.is_empty() && part.sent.is_empty());
         // A node whose rows are kept for a recheck needs its operator.
-        let may_do_more = cx.node.version.is_active(Version::RELEASE_0_5) && !cx.state.reruns.keeps_any();
-        Ok((only_joins || may_do_more).then_some(all))
+        Ok((only_joins || !cx.state.reruns.keeps_any()).then_some(all))
     }
 
     /// Reads the tables that each shard gets, and reserves their memory. Returns false if one does not fit.

@@ -59,9 +59,7 @@ impl RowProgram {
             cx.session().recorded.rewind();
             return Ok(None);
         }
-        if let Some(xmin) = cx.session().stored_xmin() {
-            add_xmin(&mut update, writer.layout.primary_with_xmin.clone(), xmin);
-        }
+        add_xmin(&mut update, writer.layout.primary_with_xmin.clone(), cx.session().written_xmin());
         Ok(Some((key, update)))
     }
 }

@@ -2,7 +2,6 @@
 //!
 //! Cuts only save work: without them, an attempt that lacks a read would repeat all that lies below that node.
 
-use exec_state::pushdown;
 use sql::plan::{KeyBounds, Plan, PlanKind};
 use sql_eval::Expr;
 
@@ -49,12 +48,11 @@ pub(super) fn fits(plan: &Plan) -> bool {
 }
 
 /// The input of a node that can be fed: it asks that operator for rows, and for nothing else.
-fn fed_input<'p>(plan: &'p Plan, cx: &Cx<'_>) -> Option<&'p Plan> {
+fn fed_input(plan: &Plan) -> Option<&Plan> {
     match &plan.kind {
         // It may become a part of the program of its scan.
         PlanKind::Aggregate { input, aggregates, .. }
-            if is_scan(input)
-                && aggregates.iter().all(|call| pushdown::can_send_aggregate(call, cx.node)) =>
+            if is_scan(input) && aggregates.iter().all(|call| call.has_partial()) =>
         {
             None
         }
@@ -99,7 +97,7 @@ fn input_rows_wanted(plan: &Plan, wanted: u64, cx: &Cx<'_>) -> u64 {
 /// The stages of a subquery, the lowest first. The values of `registers` differ between its runs.
 pub(super) fn of<'p>(plan: &'p Plan, mut wanted: u64, registers: &[u32], cx: &Cx<'_>) -> Vec<Stage<'p>> {
     let mut spine = Vec::new();
-    for node in std::iter::successors(Some(plan), |node| fed_input(node, cx)) {
+    for node in std::iter::successors(Some(plan), |node| fed_input(node)) {
         spine.push((node, wanted));
         wanted = input_rows_wanted(node, wanted, cx);
     }

@@ -1,6 +1,5 @@
 //! pg_logical_emit_message. It needs the transaction, so its expression waits for `operators::messages`.
 
-use base::version::Version;
 use catalog::streams::Lsn;
 use catalog::streams::notes::EMIT_MESSAGE;
 use datum::builtin::Builtin;
@@ -15,7 +14,6 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[function(EMIT_MESSAGE, emit_
 /// A message gets its position from its commit. So this returns one that is not after it.
 fn emit_message(call: &Call<'_>) -> Result<Datum> {
     let session = call.session;
-    session.node.require_version(Version::RELEASE_0_3, "pg_logical_emit_message()")?;
     let now = session.recorded.clock(|| session.node.now());
     session.call_in_transaction(AsyncOperation::Message, call.name, call.args)?;
     Ok(Builtin::Lsn.value(Lsn::below(crate::time::from_postgres(now)).0.to_be_bytes()))

@@ -21,7 +21,6 @@ mod waiting;
 use std::sync::LazyLock;
 
 use base::map::HashMap;
-use base::version::Version;
 use catalog::{DescriptorId, FIRST_USER_ID, system};
 use datum::semantics::Semantics;
 use datum::{Datum, Error, FormatSettings, Result, Type};
@@ -250,37 +249,8 @@ impl sql_eval::expr::Session for StatementSession {
         self.semantics
     }
 
-    fn stored_semantics(&self) -> Semantics {
-        if self.node.version.is_active(Version::RELEASE_0_3) { Semantics::Current } else { Semantics::Legacy }
-    }
-
-    fn applies_collation(&self, would_matter: bool) -> bool {
-        let is_active = self.node.version.is_active(Version::RELEASE_0_3);
-        if !is_active && would_matter {
-            let warning = Error::new(
-                datum::error::sqlstate::WARNING,
-                "COLLATE has no effect until the upgrade is finished",
-            );
-            self.shared.notice(crate::api::Severity::Warning, warning);
-            self.note_read(|reads| reads.is_momentary = true);
-        }
-        is_active
-    }
-
     fn note_momentary_value(&self) {
         self.note_read(|reads| reads.is_momentary = true);
-    }
-
-    fn require_version(&self, needed: Version, feature: &'static str) -> Result<()> {
-        self.node.require_version(needed, feature)
-    }
-
-    fn note_new_feature(&self, what: &str) {
-        self.new_feature.lock().get_or_insert_with(|| what.to_owned());
-    }
-
-    fn note_recent_feature(&self, what: &str) {
-        self.recent_feature.lock().get_or_insert_with(|| what.to_owned());
     }
 }
 

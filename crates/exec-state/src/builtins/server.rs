@@ -1,6 +1,5 @@
 //! Functions on the node and on other sessions.
 
-use base::version::Version;
 use datum::{Datum, Error, Result, Type};
 use proto::SessionSignal;
 
@@ -20,7 +19,6 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_terminate_backend", |call| signal(call, SessionSignal::Terminate)),
     function("version", |call| Ok(Datum::text(version(call.session.catalog.compatibility)))),
     function(sql_eval::extensions::SECRET_BYTES, secret_bytes),
-    function(sql::MAY_RESET_STATEMENTS, may_reset_statements),
     function(sql::PIN_PLAN, |call| call.session.change_pin(call.name, call.args)),
     function(sql::UNPIN_PLAN, |call| call.session.change_pin(call.name, call.args)),
     function(sql::PUBLISHER_CALL, |call| call.session.publisher_call(call.args)),
@@ -89,8 +87,4 @@ fn version(compatibility: catalog::Compatibility) -> String {
 fn secret_bytes(call: &Call<'_>) -> Result<Datum> {
     let session = &call.session;
     Ok(Datum::Uuid(session.recorded.uuid(|| session.node.env.secret_rng().next_u128().to_be_bytes())))
-}
-
-fn may_reset_statements(call: &Call<'_>) -> Result<Datum> {
-    call.session.node.require_version(Version::PLACEMENT, sql::RESET_STATEMENTS).map(|()| Datum::Null)
 }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::map::HashSet;
-use base::version::Version;
 use base::{Key, NodeId};
 use catalog::{Snapshot, keys};
 use datum::Result;
@@ -95,8 +94,7 @@ impl Node {
             if is_unchanged {
                 return Ok(());
             }
-            let is_allowed = self.version.is_active(Version::RELEASE_0_3);
-            let mut writes = if is_allowed { self.load_counters().await? } else { Vec::new() };
+            let mut writes = self.load_counters().await?;
             // Taken before the catalog is read, so that it knows each of these objects that was ever committed.
             let known: Vec<(u32, u32)> = self.totals.totals.lock().counts.keys().copied().collect();
             let in_use = ids_in_use(&self.read_now().await?.1);
@@ -110,16 +108,14 @@ impl Node {
                         totals.changed.remove(&key);
                         totals.unsaved.remove(&key);
                         writes.push((keys::counters(scope, me, id), None));
-                    } else if is_allowed && totals.unsaved.remove(&key) {
+                    } else if totals.unsaved.remove(&key) {
                         saving.push(key);
                         writes.push((keys::counters(scope, me, id), totals.counts.get(&key).map(encode)));
                     }
                 }
             }
             let mut unsaved = Unsaved { node: self, keys: saving };
-            if is_allowed {
-                self.write_in_parts(&writes).await?;
-            }
+            self.write_in_parts(&writes).await?;
             unsaved.keys.clear();
             Ok(())
         })

@@ -13,7 +13,6 @@
 //! The waiter looks at all versions since its snapshot, because several transactions may have had their turn.
 
 use base::map::{HashMap, HashSet};
-use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use catalog::{is_reinserted, keys};
@@ -25,19 +24,12 @@ use super::move_notes::{Arrival, Fate, Note, fate};
 use crate::key_columns::have_same_keys;
 use crate::state::Tx;
 
-base::threshold! {
-    /// Below cluster version 8, a transaction that changes the primary keys of more rows leaves one note for all further
-    /// rows of a table.
-    MOVE_NOTES_MAX: usize = 1_000, Count "contention.moved_rows", drawn 1..=8;
-}
-
 /// A row on its way to another key.
 pub struct Move {
     from: Key,
     to: Key,
     is_original: bool,
-    /// `None` if it has its note already.
-    step: Option<u64>,
+    step: u64,
 }
 
 /// A locked row that has changed since the statement's snapshot.
@@ -70,19 +62,12 @@ impl Tx {
     /// Before a row gets another primary key, or goes to another partition.
     pub fn begin_move(&mut self, from: &Key, to: &Key) -> Result<Move> {
         self.writes.moved_rows += 1;
-        let step = self.all_nodes_follow_notes().then_some(self.writes.count);
-        if step.is_none() {
-            // This note does not say where the row goes. It is written at each older version, because the version may
-            // rise before this transaction commits.
-            let is_own = self.writes.moved_rows <= MOVE_NOTES_MAX.get();
-            self.txn.delete(if is_own { keys::moved_row(from) } else { keys::moved_rows(from) })?;
-        }
+        let step = self.writes.count;
         Ok(Move { from: from.clone(), to: to.clone(), is_original: !self.has_reinserted(from)?, step })
     }
 
     /// After the row was written under its new key.
     pub fn end_move(&mut self, Move { from, to, is_original, step }: Move) -> Result<()> {
-        let Some(step) = step else { return Ok(()) };
         let note = Note::Left { is_original, to, arrival: self.writes.count };
         Ok(self.txn.delete(note.key(&from, step))?)
     }
@@ -97,11 +82,11 @@ impl Tx {
 
     /// Before a row is written under a key that it did not have. Returns whether it needs the mark "reinserted".
     pub fn reinserts(&mut self, key: &Key) -> Result<bool> {
-        if !self.writes.has_deleted || !self.all_nodes_mark_rows() || !self.txn.has_deleted(key)? {
+        if !self.writes.has_deleted || !self.txn.has_deleted(key)? {
             return Ok(false);
         }
         self.writes.has_reinserted = true;
-        if (self.writes.moved_rows > 0 || self.writes.has_cursor) && self.all_nodes_follow_notes() {
+        if self.writes.moved_rows > 0 || self.writes.has_cursor {
             // The deleted row may be one that has moved here, or one that a cursor is on.
             self.txn.delete(Note::Replaced.key(key, self.writes.count))?;
         }
@@ -115,9 +100,10 @@ impl Tx {
     }
 
     /// Whether one of these rows, which are gone since the statement's snapshot, may have moved without a [`Note`].
+    /// A transaction of 0.5.0 that began below cluster version 8 marks its moves so, and may commit at version 8.
     async fn may_have_moved(&mut self, gone: &[Key]) -> Result<bool> {
-        if gone.is_empty() || !self.all_nodes_mark_rows() {
-            return Ok(!gone.is_empty());
+        if gone.is_empty() {
+            return Ok(false);
         }
         let mut notes: Vec<Key> =
             gone.iter().flat_map(|key| [keys::moved_row(key), keys::moved_rows(key)]).collect();
@@ -300,15 +286,6 @@ impl Tx {
             self.txn.versions_since_snapshot(&rows, |row| Span::prefix(keys::moved_row(row)), |_| true);
         let notes = notes.await?;
         Ok(trails.iter().map(|trail| fate(&trail.key, trail.arrival, &ends, &notes)).collect())
-    }
-
-    fn all_nodes_follow_notes(&self) -> bool {
-        self.txn.coordinator().settings().version.is_active(Version::RELEASE_0_5)
-    }
-
-    /// Whether a waiter can tell a deleted row from a moved one.
-    pub fn all_nodes_mark_rows(&self) -> bool {
-        self.txn.coordinator().settings().version.is_active(Version::RELEASE_0_4)
     }
 }
 

@@ -50,7 +50,7 @@ pub(super) async fn tables(
     if total_bytes < bytes_min {
         return Ok(Vec::new());
     }
-    if !tx.has_ddl() || !locks::needed(node, tx, &chosen).is_empty() {
+    if !tx.has_ddl() || !locks::needed(tx, &chosen).is_empty() {
         let others = gaps(omitted_spans(tx, &chosen));
         if count_bytes(&mut tx.txn, others, OTHER_BYTES_MAX.get()).await? >= OTHER_BYTES_MAX.get() {
             chosen.clear();

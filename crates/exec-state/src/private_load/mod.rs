@@ -105,7 +105,7 @@ impl PrivateLoad {
         tx: &mut Tx,
     ) -> Result<Option<PrivateLoad>> {
         let chosen = choice::tables(node, shared.database, tx).await?;
-        let wanted = locks::needed(node, tx, &chosen);
+        let wanted = locks::needed(tx, &chosen);
         // A session that uses a table now would most likely still do so at the end.
         if chosen.is_empty() || LoadLocks::take(shared, &wanted).await.is_none() {
             return Ok(None);
@@ -187,7 +187,7 @@ impl PrivateLoad {
                     tx.effects.discarded.push(span);
                 }
                 shared.counters.move_rows(old, &new, node.now());
-                tx.note_for_streams(node, &new, TableEvent::Loaded)?;
+                tx.note_for_streams(&new, TableEvent::Loaded)?;
                 tx.put_table(new)?;
             }
             // PV5

@@ -12,7 +12,6 @@ mod roll;
 
 use std::sync::Arc;
 
-use base::version::Version;
 use base::{NodeId, ProcessId, Span, Timestamp};
 use catalog::keys;
 use datum::builtin::snapshot::IdSnapshot;
@@ -102,7 +101,6 @@ impl Node {
     /// that the caller cannot take one.
     pub(crate) fn id_snapshot(&self, read_ts: Timestamp, is_past: bool) -> BoxFuture<'_, Result<IdSnapshot>> {
         Box::pin(async move {
-            self.require_version(Version::RELEASE_0_4, "pg_current_snapshot()")?;
             let mut reports = vec![(self.coordinator.node(), self.running_ids_here(read_ts))];
             if let Some(gateways) = self.gateways.get().filter(|_| !self.is_sole_gateway()) {
                 let (roll, _) = self.ids.roll.at(Some(read_ts)).await?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base::env::{Keepalive, Socket};
 
-use super::{Settings, units};
+use super::Settings;
 
 const CHECK_INTERVAL: &str = "client_connection_check_interval";
 const COUNT: &str = "tcp_keepalives_count";
@@ -30,18 +30,5 @@ impl Settings {
         if let Err(error) = socket.set_keepalive(keepalive) {
             tracing::warn!(%error, "cannot set the TCP keepalives of a client's connection");
         }
-    }
-}
-
-/// Whether a node of version 0.3.0 refuses one of these settings, or the unit of its value.
-pub fn is_unknown_to_release_0_3(name: &str, value: &str) -> bool {
-    match name.to_ascii_lowercase().as_str() {
-        CHECK_INTERVAL | USER_TIMEOUT | catalog::Compatibility::SETTING => true,
-        "createrole_self_grant" | "enforce_home_region" | "event_triggers" => true,
-        "temp_file_limit" => true,
-        "log_lock_waits" | "log_min_error_statement" => true,
-        IDLE | INTERVAL => units::whole(value).is_err(),
-        // It takes each name with a dot for a custom setting.
-        name => !name.contains('.') && super::without_effect::DEFINITIONS.iter().any(|d| d.name == name),
     }
 }

@@ -1,4 +1,4 @@
-//! Settings that exist because monitors read them or scripts set them, and that version 0.3.0 does not know.
+//! Settings that exist because monitors read them or scripts set them.
 //! docs/reference/without-effect.md gives the reasons.
 
 use super::units::{BLOCKS, BYTES, MEGABYTES, MEMORY, SECONDS, TIME};
@@ -19,11 +19,6 @@ pub(super) static OBSOLETE: &[Definition] = &[
     ignored("default_with_oids", "off", Kind::Special),
     ignored("ssl_renegotiation_limit", "0", Kind::Int(0, 0)),
 ];
-
-/// Whether it is one of the settings that exist only to be switched off. Version 0.4.0 does not know them.
-pub fn is_obsolete(name: &str) -> bool {
-    OBSOLETE.iter().any(|d| d.name.eq_ignore_ascii_case(name))
-}
 
 #[rustfmt::skip]
 pub(super) static DEFINITIONS: &[Definition] = &[

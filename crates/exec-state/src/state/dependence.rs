@@ -4,17 +4,13 @@
 //! a retry seldom gives the same results, so a COMMENT must not conflict. Such a transaction validates a *marker*
 //! instead: a key that never has a value, and that DDL deletes if it breaks that kind of dependence.
 
-use std::sync::Arc;
-
 use base::map::HashMap;
-use base::version::Version;
 use base::{Key, Span};
-use catalog::{DescriptorId, RelationKind, TableDescriptor, keys};
+use catalog::{DescriptorId, RelationKind, keys};
 use datum::Result;
 use sql::plan::Query;
 
 use super::Tx;
-use crate::stored_catalog::StoredCatalog;
 use crate::table_locks::{ReachedTables, WeakLocks};
 
 /// What a transaction has done with an object. Each variant includes those before it. The numbers are part of keys.
@@ -42,6 +38,7 @@ impl Dependence {
 }
 
 /// What a transaction relies on in the catalog.
+#[derive(Default)]
 pub(super) struct Dependences {
     /// The objects that statements have used, and how much of each the commit validates. `None` after a rollback.
     pub planned: HashMap<DescriptorId, Option<Dependence>>,
@@ -49,9 +46,6 @@ pub(super) struct Dependences {
     pub undoable: Vec<Undoable>,
     /// It writes as a role whose privileges are checked: see [`Dependence::Granted`].
     needs_grants: bool,
-    /// It began below cluster version 8. An older node adds a second foreign key between two tables without a change of
-    /// the referenced one.
-    has_old_nodes: bool,
 }
 
 /// A read of the catalog that ends with the table lock of its statement.
@@ -65,13 +59,6 @@ pub(super) enum Undoable {
     Guard(u32, [Span; 2]),
 }
 
-impl Dependences {
-    pub fn new(stored: &StoredCatalog) -> Dependences {
-        let has_old_nodes = !stored.coordinator().settings().version.is_active(Version::RELEASE_0_5);
-        Dependences { planned: HashMap::default(), undoable: Vec::new(), needs_grants: false, has_old_nodes }
-    }
-}
-
 /// The objects that a plan names, and the partitions and children that it reaches.
 fn used_by(query: &Query) -> impl Iterator<Item = DescriptorId> {
     query.depends_on.iter().map(|(id, _)| *id).chain(query.partitions.tables.iter().copied())
@@ -81,14 +68,12 @@ impl Tx {
     /// Makes the commit validate the descriptors that a statement depends on: those of its plan, and those of the
     /// tables that it reaches.
     pub fn add_statement_reads(&mut self, query: &Query, reached: &ReachedTables) {
-        if self.uses_markers() {
+        if !self.txn.validates_statement() {
             return self.add_plan_markers(query, reached);
         }
         let unscanned = &query.partitions.unscanned;
-        if query.writes || self.txn.validates_statement() || self.table_locks.are_skipped {
-            let used = used_by(query).filter(|id| !unscanned.contains(id));
-            used.for_each(|id| self.depend_on(id, Dependence::Write));
-        }
+        let used = used_by(query).filter(|id| !unscanned.contains(id));
+        used.for_each(|id| self.depend_on(id, Dependence::Write));
         self.depend_on_reached(reached, |id| unscanned.contains(&id));
     }
 
@@ -133,7 +118,7 @@ impl Tx {
     /// that is too large to be retried.
     #[inline]
     fn note_locked(&mut self, id: DescriptorId, is_written: bool, only_routes: bool) -> Option<Span> {
-        if only_routes && self.txn.validates_statement() && self.are_markers_deleted() {
+        if only_routes && self.txn.validates_statement() {
             return self.note_exactly(id, Dependence::Granted);
         }
         self.note_dependence(id, if is_written { Dependence::Write } else { Dependence::Lookup })
@@ -144,9 +129,6 @@ impl Tx {
         let Some(table) = self.catalog.table_by_id(id).cloned() else { return };
         // It decides now, before a wait for a lock can move the snapshot away from the catalog.
         self.orders_changes(&table);
-        if self.dependences.has_old_nodes {
-            self.depend_on_referencing(&table);
-        }
     }
 
     /// The same for the tables of late locks (K16).
@@ -166,13 +148,6 @@ impl Tx {
     /// Whether the commit validates at least so much of an object.
     pub(crate) fn has_dependence(&self, id: DescriptorId, dependence: Dependence) -> bool {
         self.dependences.planned.get(&id).copied().flatten() >= Some(dependence)
-    }
-
-    fn depend_on_referencing(&mut self, table: &Arc<TableDescriptor>) {
-        let catalog = self.catalog.clone();
-        for member in std::iter::once(table).chain(catalog.partitioned_ancestors(table)) {
-            member.referenced_by.iter().for_each(|from| self.depend_on_tree(*from, Dependence::Lookup));
-        }
     }
 
     /// Adds a dependence on an object, and on its partitions and children.
@@ -197,7 +172,7 @@ impl Tx {
             return None;
         }
         let dependence = match dependence {
-            _ if !self.uses_markers() => Dependence::Whole,
+            _ if self.txn.validates_statement() => Dependence::Whole,
             Dependence::Write => {
                 // A writer whose privileges are checked depends on its roles, and adds these first.
                 self.dependences.needs_grants |= self.catalog.role_by_id(id).is_some();
@@ -253,19 +228,7 @@ impl Tx {
         self.dependences.undoable.clear();
     }
 
-    fn uses_markers(&self) -> bool {
-        !self.txn.validates_statement() && self.are_markers_deleted()
-    }
-
-    /// Nodes of earlier releases delete no markers.
-    fn are_markers_deleted(&self) -> bool {
-        self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4)
-    }
-
     /// Makes this commit fail the open transactions with this dependence on an object, or a stronger one.
-    ///
-    /// It does not wait for the cluster version, because another node may learn of that first. It stores no value, so
-    /// nodes of earlier releases see nothing of it.
     pub(super) fn break_dependence(&mut self, id: DescriptorId, weakest: Dependence) -> Result<()> {
         let marked = [Dependence::Read, Dependence::Lookup, Dependence::Write, Dependence::Granted];
         marked.into_iter().filter(|it| *it >= weakest).try_for_each(|it| self.delete(it.key(id)))

@@ -110,7 +110,6 @@ impl StatementSession {
             _ if ignores_change(&self.rights, &self.shared, name, value)? => return Ok(()),
             _ => {
                 check_setting(&self.rights, self.node.config.secure, name, value)?;
-                super::isolation::check_version(&self.node, name, value)?;
                 super::tokens::check_token(&self.node, name, value)?;
                 return self.shared.set(name, value, local).map(|_| ());
             }

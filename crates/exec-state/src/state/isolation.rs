@@ -2,14 +2,12 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use sql::statement::IsolationLevel;
 
 use super::{SessionShared, StatementSession};
-use crate::node::Node;
-use crate::settings::{ISOLATION_LEVELS, isolation_level};
+use crate::settings::isolation_level;
 
 /// The setting that shows the level in effect. [`Settings`](crate::settings::Settings) does not hold its value.
 pub const SETTING: &str = "transaction_isolation";
@@ -49,15 +47,6 @@ pub fn too_late() -> Error {
     Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, message)
 }
 
-/// Returns 55000 for `isolation_levels = 'postgresql'` while older nodes may lead ranges, or read stored settings.
-pub(crate) fn check_version(node: &Node, name: &str, value: Option<&str>) -> Result<()> {
-    let is_asked = value.is_some_and(|value| value.trim().eq_ignore_ascii_case("postgresql"));
-    if is_asked && name.eq_ignore_ascii_case(ISOLATION_LEVELS) {
-        node.require_version(Version::RELEASE_0_3, "isolation_levels = 'postgresql'")?;
-    }
-    Ok(())
-}
-
 impl SessionShared {
     /// The level of the current transaction, or of the last one.
     pub fn isolation(&self) -> IsolationLevel {
@@ -86,16 +75,15 @@ impl SessionShared {
     }
 
     /// The level of a transaction that asks for none. `None` if all levels run as SERIALIZABLE.
-    pub fn default_isolation(&self, node: &Node) -> Option<IsolationLevel> {
-        let level = self.change_settings(|settings| settings.cached().default_isolation);
-        level.filter(|_| node.version.is_active(Version::RELEASE_0_3))
+    pub fn default_isolation(&self) -> Option<IsolationLevel> {
+        self.change_settings(|settings| settings.cached().default_isolation)
     }
 }
 
 impl StatementSession {
     /// Sets [`SETTING`] while a statement runs. It is too late for another level then.
     pub(super) fn set_isolation(&self, value: Option<&str>, local: bool) -> Result<()> {
-        let is_honoured = self.shared.default_isolation(&self.node).is_some();
+        let is_honoured = self.shared.default_isolation().is_some();
         match value.and_then(isolation_level) {
             Some(level) if is_honoured && level != self.shared.isolation() => Err(too_late()),
             _ => self.shared.set(SETTING, value, local).map(drop),

@@ -26,7 +26,6 @@ mod last_read;
 mod listed_statement;
 mod measurements;
 mod notices;
-mod older_nodes;
 pub mod open_objects;
 mod own_catalog;
 mod progress_notices;

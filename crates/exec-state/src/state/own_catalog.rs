@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::version::Version;
 use base::{Key, Span, Timestamp};
 use catalog::{
     Change, Descriptor, DescriptorId, Lookups, Recording, RelationKind, Reliance, Snapshot, TableDescriptor,
@@ -26,7 +25,6 @@ use txn::TxnOptions;
 use super::kept_catalog::KeptCatalog;
 use super::temporary_commits::is_confined;
 use super::{Dependence, SessionShared, StatementSession, Tx, transaction};
-use crate::node::Node;
 use crate::planted::{self, Bug};
 use crate::stored_catalog::{self, changed_concurrently};
 
@@ -562,7 +560,7 @@ impl Tx {
     }
 
     /// Writes its changes of the catalog as the next version. Returns the catalog of that version.
-    pub(super) fn publish<'a>(&'a mut self, node: &'a Node) -> BoxFuture<'a, Result<Arc<Snapshot>>> {
+    pub(super) fn publish(&mut self) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
         Box::pin(async move {
             if !self.own.is_newest {
                 self.before_lock().await?;
@@ -573,8 +571,7 @@ impl Tx {
             let ids = self.own.changes.descriptors.union(&self.own.changes.analyzed).copied().collect();
             let mut next = self.catalog.with_descriptors(&[]);
             let version = self.own.base.version;
-            // Nodes of earlier releases know only the leased counter.
-            if node.version.is_active(Version::RELEASE_0_4) && self.are_confined(&ids, &next) {
+            if self.are_confined(&ids, &next) {
                 base::sometimes!("a change of temporary tables left the read leases alone");
                 next.version =
                     stored_catalog::publish_at(&mut self.txn, keys::temporary_version(), version, &ids)?;

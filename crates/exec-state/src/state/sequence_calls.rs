@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use base::Timestamp;
-use base::version::Version;
 use catalog::access::Privileges;
 use catalog::{DescriptorId, SequenceDescriptor};
 use datum::Result;
@@ -209,7 +208,6 @@ impl StatementSession {
         sequence.cache == 1
             && self.is_distributed(sequence)
             && (sequence.is_ordered || !self.must_stay_in_region())
-            && self.node.version.is_active(Version::RELEASE_0_5)
             && !planted::on(Bug::GatewayKeepsSpare)
     }
 

@@ -4,7 +4,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use advisory_locks::Call;
-use base::version::Version;
 use catalog::access::{Privileges, Rights};
 use catalog::{DescriptorId, SessionCatalog};
 use datum::error::sqlstate;
@@ -98,10 +97,6 @@ pub struct StatementSession {
     pub statement_ts: i64,
     /// The meaning of its expressions.
     pub semantics: Semantics,
-    /// The first thing that the binder has met and version 0.2.0 lacks.
-    pub new_feature: Mutex<Option<String>>,
-    /// The same for version 0.3.0.
-    pub recent_feature: Mutex<Option<String>>,
     /// The transaction reads AS OF SYSTEM TIME.
     pub is_as_of: bool,
     /// The statement follows a BEGIN.
@@ -167,8 +162,6 @@ impl StatementSession {
             transaction_ts,
             statement_ts,
             semantics: Semantics::Current,
-            new_feature: Mutex::default(),
-            recent_feature: Mutex::default(),
             is_as_of: false,
             is_in_block: false,
             shares_snapshot: false,
@@ -233,17 +226,6 @@ impl StatementSession {
     /// The context for binding statements and expressions. `params`: the parameter types that are known.
     pub fn bind_context<'a>(&'a self, params: &'a [Option<Type>]) -> BindContext<'a> {
         BindContext { params, settings: &self.format, session: self, user: &self.user }
-    }
-
-    /// Returns 55000 if a node of the cluster may be unable to bind what this session has bound.
-    pub fn check_storable(&self) -> Result<()> {
-        if let Some(what) = self.recent_feature.lock().take() {
-            let allowed = self.node.require_version(Version::RELEASE_0_4, "this definition");
-            allowed.map_err(|error| error.detail(format!("Version 0.3.0 does not have the {what}.")))?;
-        }
-        let Some(what) = self.new_feature.lock().take() else { return Ok(()) };
-        let allowed = self.node.require_version(Version::RELEASE_0_3, "this definition");
-        allowed.map_err(|error| error.detail(format!("Version 0.2.0 does not have the {what}.")))
     }
 
     /// How long to wait for a row lock.

@@ -13,7 +13,6 @@
 use std::collections::BTreeSet;
 
 use base::map::HashMap;
-use base::version::Version;
 use base::{Key, Span};
 use catalog::streams::notes::{self, Message};
 use catalog::streams::{CatalogNote, Role, RowNote, TruncateNote};
@@ -124,9 +123,7 @@ impl Tx {
         if has_slots(self.committed_catalog()) || has_slots(&self.stored.latest()) {
             return true;
         }
-        self.has_moved()
-            && self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4)
-            && self.stored.known_at(self.read_ts()).is_none_or(|catalog| has_slots(&catalog))
+        self.has_moved() && self.stored.known_at(self.read_ts()).is_none_or(|catalog| has_slots(&catalog))
     }
 
     /// Notes the next change, before the row is written (SO2). [`Tx::orders_changes`] has returned `true`.

@@ -2,24 +2,17 @@
 //!
 //! A note is a write like any other. So a rollback to a savepoint takes it back, and a replay makes it again.
 
-use base::version::Version;
 use catalog::TableDescriptor;
 use catalog::streams::notes::TableEvent;
 use datum::Result;
 use system_views::Counter;
 
 use super::{SessionShared, Tx};
-use crate::node::Node;
 
 impl Tx {
     /// Writes a note, if a stream could follow the table.
-    pub fn note_for_streams(
-        &mut self,
-        node: &Node,
-        table: &TableDescriptor,
-        event: TableEvent,
-    ) -> Result<()> {
-        if !node.version.is_active(Version::RELEASE_0_3) || !self.catalog.is_publishable(table) {
+    pub fn note_for_streams(&mut self, table: &TableDescriptor, event: TableEvent) -> Result<()> {
+        if !self.catalog.is_publishable(table) {
             return Ok(());
         }
         if event == TableEvent::Rewritten {

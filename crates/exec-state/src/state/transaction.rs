@@ -171,7 +171,7 @@ impl Tx {
             is_detached: false,
             catalog,
             stored: stored.clone(),
-            dependences: Dependences::new(stored),
+            dependences: Dependences::default(),
             reads: Reads::default(),
             writes: Writes::default(),
             usage: TableUsage::default(),
@@ -233,10 +233,9 @@ impl Tx {
         let mut limits_before = 0;
         if self.has_ddl() {
             limits_before = node.catalog.limits.generation();
-            self.check_cluster_version(node)?;
             let lacks = |descriptor| crate::older_definitions::lacks_choices(&self.catalog, descriptor);
             lacks_choices = self.changed().filter_map(|id| self.catalog.get(id)).any(lacks);
-            published = Some(self.publish(node).await?);
+            published = Some(self.publish().await?);
             let written = crate::row_ttl::write_schedules(&mut self, node).await;
             has_schedules = written?;
         }

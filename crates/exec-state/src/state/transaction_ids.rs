@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use datum::builtin::Builtin;
 use datum::{Datum, Error, Result};
 
@@ -160,12 +159,7 @@ impl StatementSession {
     }
 
     /// The xmin of the rows that are written now.
-    pub(crate) fn written_xmin(&self) -> u32 {
+    pub fn written_xmin(&self) -> u32 {
         self.shared.transaction_ids.lock().of_savepoint(&self.node) as u32
-    }
-
-    /// The same, if rows are stored with it.
-    pub fn stored_xmin(&self) -> Option<u32> {
-        self.node.version.is_active(Version::RELEASE_0_3).then(|| self.written_xmin())
     }
 }

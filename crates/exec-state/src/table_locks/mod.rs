@@ -17,7 +17,6 @@ mod statement;
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -71,12 +70,12 @@ fn needs_guard(mode: Mode) -> bool {
 impl Locker<'_> {
     /// Takes locks in this order, except on temporary tables, system tables and those that the transaction has made.
     /// If it has taken any, the transaction [catches up](Tx::catch_up), and the catalog with it. Returns whether all
-    /// are granted. Below cluster version 6 it takes none.
+    /// are granted.
     ///
     /// # Errors
     /// 55P03, 40P01, or 40001 if the snapshot cannot move. Under [`Fence::Explicit`] it stays then.
     pub async fn lock(&mut self, locks: &[(DescriptorId, Mode)], wait: Wait, fence: Fence) -> Result<bool> {
-        if !self.node.version.is_active(Version::RELEASE_0_3) || self.tx.is_as_of() || self.tx.is_detached {
+        if self.tx.is_as_of() || self.tx.is_detached {
             return Ok(false);
         }
         self.tx.before_wait().await?;

@@ -1,6 +1,5 @@
 //! Locks on sequences (SQ8). A sequence changes outside of transactions, so a wait for its lock moves no snapshot.
 
-use base::version::Version;
 use catalog::DescriptorId;
 use datum::Result;
 use datum::error::sqlstate;
@@ -41,7 +40,7 @@ impl Locker<'_> {
     pub async fn lock_sequence_to_change(&mut self, sequence: DescriptorId) -> Result<bool> {
         let committed = self.tx.committed_catalog().sequence_by_id(sequence);
         let is_shared = committed.is_some_and(|it| Some(it.schema) != self.shared.temporary());
-        if !is_shared || self.tx.is_detached || !self.node.version.is_active(Version::RELEASE_0_3) {
+        if !is_shared || self.tx.is_detached {
             return Ok(false);
         }
         self.shared.table_locks.keep_locks();

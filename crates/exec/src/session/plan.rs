@@ -183,7 +183,7 @@ impl Session {
             let planning = || -> Result<_> {
                 PlanInputs::note_session(&session);
                 let binding = self.bind_in((&session.catalog, true), &session, parsed, hints, variables)?;
-                let (statement, bound) = self.check_binding(binding, kind, &session, versions)?;
+                let (statement, bound) = self.check_binding(binding, &session, versions)?;
                 // Foreign keys lead them to tables that the binder has not read.
                 if let Statement::Query(query) = &statement {
                     let owner = self.shared.table_locks.owner();
@@ -217,19 +217,17 @@ impl Session {
         if let (Statement::Explain(explain), Some(began)) = (&mut binding.statement, began) {
             self.complete_explain(explain, self.node.env.clock().monotonic().saturating_sub(began));
         }
-        let (statement, bound) = self.check_binding(binding, kind, &session, versions)?;
+        let (statement, bound) = self.check_binding(binding, &session, versions)?;
         self.describe(statement, kind, bound).await
     }
 
-    /// Checks the cluster version and the privileges. [`Session::describe`] puts the two results together.
+    /// Checks the privileges. [`Session::describe`] puts the two results together.
     fn check_binding(
         &mut self,
         Binding { mut statement, uses, rights, bytes }: Binding,
-        kind: StatementKind,
         session: &StatementSession,
         versions: BoundVersions,
     ) -> Result<(Statement, Bound)> {
-        self.check_cluster_version(&statement, kind, &uses, session)?;
         self.node.counters.plans.inc();
         let denied = privileges::check(&statement, &uses, &rights);
         let denied =
@@ -242,55 +240,6 @@ impl Session {
         }
         let (inferred_params, past) = (uses.inferred_params, uses.past);
         Ok((statement, Bound { denied, past, objects, bytes, inferred_params, ..Bound::empty(versions) }))
-    }
-
-    /// Returns 55000 if a node of the cluster may not know what a statement uses or stores.
-    fn check_cluster_version(
-        &self,
-        statement: &Statement,
-        kind: StatementKind,
-        uses: &sql::Uses,
-        session: &StatementSession,
-    ) -> Result<()> {
-        if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
-            && uses.tables.iter().any(|used| system_views::is_reported(used.table))
-        {
-            self.node.require_version(
-                Version::PLACEMENT,
-                "a stored query of pg_stat_statements or holdfast_jobs",
-            )?;
-        }
-        let stores_text = match statement {
-            Statement::CreateTableAs(create) => create.materialized.is_some(),
-            _ => matches!(kind, StatementKind::Ddl(_)),
-        };
-        if stores_text {
-            if session.catalog.compatibility.is_18()
-                && uses.tables.iter().any(|used| used.table.0 < catalog::FIRST_USER_ID)
-            {
-                self.node.require_version(
-                    Version::RELEASE_0_4,
-                    "a stored query of the system tables of PostgreSQL 18",
-                )?;
-            }
-            if uses.tables.iter().any(|used| system_views::is_multi_range_view(used.table)) {
-                self.node.require_version(
-                    Version::RELEASE_0_4,
-                    "a stored query of holdfast_multi_range_statements",
-                )?;
-            }
-            if let Some(what) = uses.tables.iter().find_map(|used| system_views::new_in_0_5(used.table)) {
-                self.node.require_version(Version::RELEASE_0_5, what)?;
-            }
-            if uses.tables.iter().any(names_new_column) {
-                sql_eval::expr::Session::note_new_feature(session, "columns of stored jobs in holdfast_jobs");
-            }
-            session.check_storable()?;
-        }
-        if uses.names_xmin {
-            self.node.require_version(Version::RELEASE_0_3, "the system column xmin")?;
-        }
-        Ok(())
     }
 
     fn bind_in(
@@ -315,7 +264,7 @@ impl Session {
                 tables: tables.collect(),
                 is_qualified: false,
                 standard_body: self.nesting.standard_body.as_deref(),
-                stores_choices: self.node.version.is_active(Version::RELEASE_0_5),
+                stores_choices: true,
                 is_before_version_9: !self.node.version.is_active(Version::RELEASE_0_6),
                 inlines: true,
                 takes_outline,
@@ -472,12 +421,6 @@ impl Session {
 pub(super) fn may_be_kept(kind: StatementKind) -> bool {
     use StatementKind::{Begin, Commit, Delete, Insert, Merge, Rollback, Select, StartTransaction, Update};
     matches!(kind, Select | Insert | Update | Delete | Merge | Begin | StartTransaction | Commit | Rollback)
-}
-
-/// Whether a statement names a column of a system view that version 0.2.0 has without it.
-fn names_new_column(used: &sql::TableUse) -> bool {
-    let mut columns = used.on_columns.iter().flat_map(|(_, columns)| columns);
-    columns.any(|column| system_views::is_new_column(used.table, *column))
 }
 
 /// The columns of a plan as the client sees them.

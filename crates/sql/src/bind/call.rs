@@ -75,7 +75,7 @@ impl Binder<'_> {
             all = crate::bind::system_time::functions(name);
         }
         if all.is_empty() {
-            all = self.extension_functions(name)?;
+            all = super::extension::functions(name);
         }
         if all.is_empty() {
             all = super::replication::functions(name);

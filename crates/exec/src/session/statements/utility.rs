@@ -378,7 +378,7 @@ impl Session {
             return self.set_mode(text.as_deref());
         }
         if name.eq_ignore_ascii_case(exec_state::state::isolation::SETTING)
-            && self.shared.default_isolation(&self.node).is_some()
+            && self.shared.default_isolation().is_some()
             && let Some(level) = text.as_deref().and_then(exec_state::settings::isolation_level)
         {
             return self.request_isolation(level);
@@ -399,7 +399,7 @@ impl Session {
     fn show(&self, name: &str) -> Result<String> {
         match name {
             sql::statement::REQUESTED_ISOLATION => match self.isolation {
-                _ if self.shared.default_isolation(&self.node).is_some() => {
+                _ if self.shared.default_isolation().is_some() => {
                     Ok(self.shared.isolation().name().to_owned())
                 }
                 Some(level) => Ok(level.name().to_owned()),

@@ -15,7 +15,7 @@ impl Session {
     /// SET TRANSACTION ISOLATION LEVEL, and the same in BEGIN.
     pub(in crate::session) fn request_isolation(&mut self, level: IsolationLevel) -> Result<()> {
         if self.has_run_a_query() {
-            let is_honoured = self.shared.default_isolation(&self.node).is_some();
+            let is_honoured = self.shared.default_isolation().is_some();
             return if is_honoured && level == self.shared.isolation() { Ok(()) } else { Err(too_late()) };
         }
         self.isolation = Some(level);
@@ -28,8 +28,7 @@ impl Session {
         if self.has_run_a_query() {
             return;
         }
-        let honoured =
-            self.shared.default_isolation(&self.node).map(|default| self.isolation.unwrap_or(default));
+        let honoured = self.shared.default_isolation().map(|default| self.isolation.unwrap_or(default));
         self.shared.set_isolation(honoured.unwrap_or(IsolationLevel::Serializable));
         self.pass_isolation();
     }

@@ -209,7 +209,7 @@ impl Session {
             roles: (identity.session.id.0, identity.role.as_ref().map(|role| role.id.0)),
             settings: settings.chosen(),
             times: (session.transaction_ts, session.statement_ts),
-            xmin: session.stored_xmin(),
+            xmin: Some(session.written_xmin()),
             ids: std::mem::take(&mut draft.ids),
         };
         let command = match statement {
