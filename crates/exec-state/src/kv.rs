@@ -1,8 +1,9 @@
 //! The reads and writes of a [`Tx`], with what SQL must know about them.
 //!
-//! Operations that need no such notes go straight to [`Tx::txn`]. `?` turns their errors into SQL errors, and a
-//! conflict travels in its error, see [`conflict_of`].
+//! `access.rs` has the operations that need no such notes. `?` turns their errors into SQL errors, and a conflict
+//! travels in its error, see [`conflict_of`].
 
+mod access;
 mod checks;
 mod cursor_rows;
 mod deferred;
@@ -20,7 +21,7 @@ use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use datum::{Error, Result};
 use proto::{LockOptions, LockPurpose, LockWait, ScanRows};
-use txn::{Read, RestartPoint, Savepoint, ScanOptions, ScanStream};
+use txn::{OwnWrites, Read, RestartPoint, Savepoint, ScanOptions, ScanStream};
 
 pub(crate) use self::postponed::Postponed;
 pub use self::postponed::{CheckOrigin, CheckScope, Constraint, SuspendedScope, TrySize};
@@ -158,6 +159,26 @@ impl Tx {
         let page = after_wait(page, scan.lock())?;
         self.check_shown_timestamp(before_ts, scan.lock())?;
         Ok(page)
+    }
+
+    /// See [`txn::Transaction::pass_if_empty`].
+    pub fn pass_if_empty(&mut self, span: &Span, options: &ScanOptions) -> Option<u64> {
+        let examined = self.txn.pass_if_empty(span, options)?;
+        self.usage.scan(span);
+        self.usage.read(&span.start, examined);
+        Some(examined)
+    }
+
+    /// Whether one of these spans has a key, with all own writes.
+    pub async fn has_keys_in(&mut self, spans: &[Span]) -> Result<bool> {
+        let first = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
+        for (at, span) in spans.iter().enumerate() {
+            self.txn.read_spans_ahead(&spans[at..], at, &first).await;
+            if !self.txn.scan_keys(span.clone(), first.clone()).await?.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Writes a value at COMMIT.

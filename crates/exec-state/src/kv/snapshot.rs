@@ -7,7 +7,7 @@ use base::Timestamp;
 use datum::Result;
 use parking_lot::Mutex;
 use proto::BoxFuture;
-use txn::SnapshotRule;
+use txn::{SnapshotRule, StatementMark};
 
 use crate::node::Node;
 use crate::state::{CatalogQueries, Tx};
@@ -55,6 +55,38 @@ impl Tx {
         Ok(self.txn.begin_statement()?)
     }
 
+    /// A statement of a routine begins. It uses the shared snapshot, if there is one (W8).
+    pub fn begin_routine_statement(&mut self) -> Result<()> {
+        if !self.txn.has_shared_snapshot() {
+            return self.begin_statement();
+        }
+        self.txn.begin_sharing_statement();
+        Ok(())
+    }
+
+    /// Begins a statement for a step of the current one, after [`Tx::mark_statement`]. The notes about the snapshot
+    /// remain those of the marked statement.
+    pub fn begin_inner_statement(&mut self) -> txn::Result<()> {
+        self.txn.begin_statement()
+    }
+
+    /// See [`txn::Transaction::return_to`]. Unlike [`Tx::return_to`], it takes nothing back.
+    #[inline]
+    pub fn return_to_statement(&mut self, mark: StatementMark) {
+        self.txn.return_to(mark);
+    }
+
+    /// Moves the snapshot and the catalog forward to a causality token, which the clock has passed.
+    pub async fn move_to_token(&mut self, token: Timestamp) -> Result<()> {
+        if self.is_as_of() {
+            self.txn.move_fixed_snapshot(token);
+        } else {
+            self.txn.return_to_kept_snapshot();
+            self.txn.refresh(token).await?;
+        }
+        self.follow_catalog().await
+    }
+
     /// A cursor reads long after DECLARE has returned. With an uncertainty interval, its snapshot would take in commits
     /// that the client knows to be later (RC1). But no client should wait for a distant region to rule that out.
     pub async fn take_cursor_snapshot(&mut self, node: &Node) -> Result<()> {
@@ -94,6 +126,11 @@ impl Tx {
             true => self.take_present_catalog().await,
             false => Ok(self.txn.catch_up().await?),
         }
+    }
+
+    /// [`Tx::catch_up`] for a caller that needs no newer catalog: at a kept snapshot it does nothing.
+    pub fn catch_up_unless_kept(&mut self) -> impl Future<Output = txn::Result<()>> {
+        self.txn.catch_up()
     }
 
     /// For SKIP LOCKED: moves the snapshot to now. If it cannot move, the statement continues with the old one.
