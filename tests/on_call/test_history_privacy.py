@@ -9,7 +9,8 @@ from .test_console import Console
 
 @pytest.fixture(scope="module")
 def past(tmp_path_factory):
-    with cluster(secure=True, folder=tmp_path_factory.mktemp("past")) as nodes:
+    flags = ["--external-io-dir", str(tmp_path_factory.mktemp("external"))]
+    with cluster(secure=True, folder=tmp_path_factory.mktemp("past"), flags=flags) as nodes:
         nodes[0].sql("SET CLUSTER SETTING history.interval = '1s'")
         nodes[0].sql("""CREATE USER ann PASSWORD 'p'; CREATE USER ops PASSWORD 'p' IN ROLE pg_monitor; CREATE USER admin PASSWORD 'p' SUPERUSER;
             GRANT CREATE ON SCHEMA public TO ann; CREATE TABLE pay (k int PRIMARY KEY, salary int UNIQUE);
@@ -67,6 +68,31 @@ def test_a_monitor_sees_no_rows_in_the_error_of_a_job(past):
             own, monitored = (str(session.execute(question).fetchall()) for session in (ann, ops))
             assert "whispered" in own and "whispered" not in monitored and "SQLSTATE 23505" in monitored, question
     assert "whispered" not in Console(past, "ops").awaits("/jobs", "SQLSTATE 23505")
+
+
+@pytest.mark.parametrize(("name", "leaves", "heir"), [
+    ("gone", "DROP OWNED BY gone; DROP ROLE gone", "pg_dropped_gone"),
+    ("wed", "ALTER ROLE wed RENAME TO spouse", "spouse"),
+])
+def test_a_role_sees_no_work_of_an_earlier_role_with_its_name(past, name, leaves, heir):
+    past.sql(f"CREATE USER {name} PASSWORD 'p' SUPERUSER")
+    questions = ("SHOW JOBS", "TABLE holdfast_jobs", "SHOW SCHEDULES", "TABLE holdfast_schedules", "TABLE pg_stat_activity")
+    with login(past, name) as earlier:
+        earlier.execute(f"CREATE TABLE of_{name} AS SELECT 'muttered' AS word FROM generate_series(1, 2)")
+        earlier.execute("SET schema_change_online_rows = 1")
+        with pytest.raises(psycopg.errors.UniqueViolation):
+            earlier.execute(f"CREATE UNIQUE INDEX ON of_{name} (word)")
+        [job] = earlier.execute(f"SELECT job_id FROM holdfast_jobs WHERE job_id IS NOT NULL AND usename = '{name}'").fetchone()
+        earlier.execute(f"SHOW JOB WHEN COMPLETE {job}")
+        earlier.execute(f"""CREATE SCHEDULE muttered_{name} FOR BACKUP INTO 'nodelocal://1/{name}' RECURRING '@daily'
+            WITH SCHEDULE OPTIONS first_run = '2100-01-01'""")
+        earlier.execute("SELECT 'muttered'")
+        past.sql(f"{leaves}; CREATE USER {name} PASSWORD 'p'")
+        with login(past, name) as later:
+            assert [question for question in questions if "muttered" in str(later.execute(question).fetchall())] == []
+        for question in questions:
+            assert any(heir in row and "muttered" in str(row) for row in past.sql(question)), question
+    past.sql(f"DROP SCHEDULE muttered_{name}")
 
 
 @pytest.mark.long

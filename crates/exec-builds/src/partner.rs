@@ -194,7 +194,10 @@ impl<'a> Partner<'a> {
             protected: Some(start.min(self.tx.read_ts())),
             is_routine: false,
         };
-        let user = self.shared.identity().current().name.clone();
+        // The role may have been renamed since the session took it.
+        let identity = self.shared.identity();
+        let role = identity.current();
+        let user = self.node.catalog.latest().role_by_id(role.id).map_or(&role.name, |it| &it.name).clone();
         // A job that nobody attends ends by itself. Its ids are not used again.
         let id = self.node.durable_jobs.submit(job, user).await.map_err(|error| match error {
             txn::Error::Unknown { .. } => serialization_failure(),

@@ -27,7 +27,7 @@ impl CopyProgress {
             pid: session.pid,
             database: session.database.0,
             database_name: session.database_name.clone(),
-            user: session.login.session.name.clone(),
+            user: session.shown_user(&node.catalog.latest()),
             table: table.map_or(0, |id| id.0),
             kind,
             counts: CopyCounts::default(),

@@ -10,6 +10,7 @@ use std::time::Duration;
 use ::jobs::{JobStatus, ScheduleStatus, State};
 use base::NodeId;
 use base::env::Env;
+use catalog::DescriptorId;
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -149,8 +150,9 @@ impl From<Job> for ListedJob {
 #[derive(Default)]
 pub(crate) struct Jobs {
     next: u64,
-    running: BTreeMap<u64, Job>,
-    ended: VecDeque<Job>,
+    /// Each with the role of its session, whose name may change.
+    running: BTreeMap<u64, (Job, Option<DescriptorId>)>,
+    ended: VecDeque<(Job, Option<DescriptorId>)>,
 }
 
 /// Lists a job as running. If it is dropped before [`RunningJob::end`], the job has failed.
@@ -164,7 +166,7 @@ pub struct RunningJob {
 impl RunningJob {
     /// Says how far the job is.
     pub fn progress(&self, progress: String) {
-        if let Some(job) = self.jobs.lock().running.get_mut(&self.id) {
+        if let Some((job, _)) = self.jobs.lock().running.get_mut(&self.id) {
             job.progress = Some(progress);
         }
     }
@@ -180,10 +182,10 @@ impl Drop for RunningJob {
         let now = to_postgres(self.env.clock().wall());
         let mut jobs = self.jobs.lock();
         let is_long = |job: &Job| job.started.is_some_and(|started| now - started >= REMEMBERED_FROM);
-        if let Some(job) = jobs.running.remove(&self.id).filter(is_long) {
+        if let Some((job, role)) = jobs.running.remove(&self.id).filter(|(job, _)| is_long(job)) {
             let state = if self.succeeded { JobState::Done } else { JobState::Failed };
             jobs.ended.truncate(ENDED_MAX - 1);
-            jobs.ended.push_front(Job { state, ended: Some(now), ..job });
+            jobs.ended.push_front((Job { state, ended: Some(now), ..job }, role));
         }
     }
 }
@@ -192,17 +194,25 @@ impl Node {
     /// Lists a job that begins now at this node.
     pub fn begin_job(&self, job: Job) -> RunningJob {
         let job = Job { node: Some(self.coordinator.node()), started: Some(self.now()), ..job };
+        let role = job.session.as_ref().and_then(|(_, name)| self.catalog.latest().role(name).map(|role| role.id));
         let mut jobs = self.jobs.lock();
         jobs.next += 1;
         let id = jobs.next;
-        jobs.running.insert(id, job);
+        jobs.running.insert(id, (job, role));
         RunningJob { jobs: self.jobs.clone(), env: self.env.clone(), id, succeeded: false }
     }
 
     /// The jobs that [`Node::begin_job`] has listed.
     pub fn jobs_here(&self) -> Vec<Job> {
+        let catalog = self.catalog.latest();
+        let shown = |(mut job, role): (Job, Option<DescriptorId>)| {
+            if let (Some((_, name)), Some(role)) = (&mut job.session, role) {
+                *name = catalog.present_role_name(role, name);
+            }
+            job
+        };
         let jobs = self.jobs.lock();
-        jobs.running.values().chain(&jobs.ended).cloned().collect()
+        jobs.running.values().chain(&jobs.ended).cloned().map(shown).collect()
     }
 
     /// The jobs of all nodes that answer: the running ones first, then those that have ended last.

@@ -18,6 +18,7 @@ impl Node {
 
     /// The same for some of them, in their order.
     pub(crate) fn statuses_of(&self, sessions: Vec<Arc<SessionShared>>) -> Vec<SessionStatus> {
+        let catalog = self.catalog.latest();
         let status = |session: Arc<SessionShared>| {
             let activity = session.activity();
             let is_active = activity.state == "active";
@@ -32,7 +33,7 @@ impl Node {
                 pid: session.pid,
                 database: session.database.0,
                 database_name: session.database_name.clone(),
-                user: session.login.session.name.clone(),
+                user: session.shown_user(&catalog),
                 application_name: session.settings().get("application_name"),
                 peer: session.connection.peer.clone(),
                 started: session.started,

@@ -47,9 +47,10 @@ impl SessionState for StatementSession {
     }
 
     fn connections(&self) -> Vec<Connection> {
+        let catalog = self.node.catalog.latest();
         let connections = self.node.sessions().into_iter().map(|session| Connection {
             pid: session.pid,
-            user: session.login.session.name.clone(),
+            user: session.shown_user(&catalog),
             tls: session.connection.tls.clone(),
         });
         connections.collect()

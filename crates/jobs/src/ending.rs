@@ -146,7 +146,7 @@ async fn tell_schedule(
 }
 
 async fn remove_old_records(txn: &mut Transaction, now: Timestamp) -> txn::Result<()> {
-    // These records never change, and other jobs that end must not conflict with this one.
+    // The time of an end never changes, and other jobs that end must not conflict with this one.
     let options = ScanOptions { row_limit: REMOVED_MAX, untracked: true, ..ScanOptions::default() };
     for (key, value) in txn.scan_all(keys::all_ended(), options).await? {
         let job: Job = decode(&value).map_err(txn::Error::User)?;

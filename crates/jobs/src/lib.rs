@@ -1,5 +1,5 @@
 //! Durable jobs and schedules: long work that belongs to the cluster, and goes on at another node after a crash.
-//! docs/internals/jobs.md has the invariants J1 to J7.
+//! docs/internals/jobs.md has the invariants J1 to J8.
 //!
 //! ```text
 //!   Jobs::submit, a schedule ──► job record ──► a node claims it ──► Worker::run
@@ -28,6 +28,7 @@ mod run;
 mod runner;
 mod schedules;
 mod status;
+mod users;
 mod worker;
 
 use std::sync::{Arc, OnceLock};

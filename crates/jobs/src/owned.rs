@@ -9,7 +9,7 @@ use txn::Transaction;
 
 use crate::records::{self, Schedule, ScheduleId, encode};
 use crate::recurrence::Recurrence;
-use crate::schedules::{self, NewSchedule};
+use crate::schedules::NewSchedule;
 use crate::{Jobs, keys};
 
 /// The id of the schedule of object 0. The counter of ids never gets there.
@@ -68,7 +68,7 @@ impl Jobs {
         Box::pin(async move {
             let id = ScheduleId(FIRST_ID + u64::from(owner));
             // With a lock it reads the newest version: the schedule may have advanced since the transaction began.
-            let old = schedules::locked(txn, id).await?;
+            let old: Option<Schedule> = records::locked(txn, keys::schedule(id)).await?;
             let Some(OwnedSchedule { name, kind, description, user, recurrence, pause }) = wanted else {
                 let Some(old) = old else { return Ok(false) };
                 for job in &old.history {

@@ -3,13 +3,15 @@
 //! A record is a version and its fields in postcard's encoding, so fields and variants keep their order.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use base::{Key, NodeId, ProcessId, Span, Timestamp};
 use bytes::Bytes;
 use proto::wire::message;
+use proto::{LockOptions, LockStrength, LockWait};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use txn::{ScanOptions, Transaction};
+use txn::{GetOptions, OwnWrites, ScanOptions, Transaction};
 
 use crate::error::Problem;
 use crate::keys;
@@ -17,6 +19,8 @@ use crate::recurrence::Recurrence;
 use crate::run::Stage;
 
 const VERSION: u8 = 1;
+/// Only short transactions lock a record.
+const LOCK_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The bytes of a record. Also for the details and checkpoints of the kinds of jobs.
 pub fn encode<T: Serialize>(record: &T) -> Bytes {
@@ -226,6 +230,13 @@ fn stored<T: DeserializeOwned>(bytes: &[u8]) -> txn::Result<T> {
 
 pub(crate) async fn get<T: DeserializeOwned>(txn: &mut Transaction, key: Key) -> txn::Result<Option<T>> {
     txn.get(&[key], None).await?.pop().flatten().map(|bytes| stored(&bytes)).transpose()
+}
+
+/// Locks a record, and reads its newest version, or what the transaction has written.
+pub(crate) async fn locked<T: DeserializeOwned>(txn: &mut Transaction, key: Key) -> txn::Result<Option<T>> {
+    let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(LOCK_WAIT_MAX));
+    let options = GetOptions { own_writes: OwnWrites::All, ..GetOptions::locking(lock) };
+    txn.get_with(&[key], options).await?.pop().flatten().map(|bytes| stored(&bytes)).transpose()
 }
 
 pub(crate) async fn scan<T: DeserializeOwned>(txn: &mut Transaction, span: Span) -> txn::Result<Vec<T>> {

@@ -1,17 +1,16 @@
 //! Creates, changes and advances schedules.
 
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
 
 use base::Timestamp;
 use bytes::Bytes;
 use datum::error::sqlstate;
-use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
+use proto::BoxFuture;
 use txn::Transaction;
 
 use crate::control::{self, Action};
 use crate::error::refused;
-use crate::records::{self, Schedule, ScheduleId, decode, encode};
+use crate::records::{self, Schedule, ScheduleId, encode};
 use crate::recurrence::Recurrence;
 use crate::status::ScheduleStatus;
 use crate::worker::{Event, Planner};
@@ -19,8 +18,6 @@ use crate::{Jobs, keys};
 
 /// Each node reads all schedules whenever it looks for work.
 const SCHEDULES_MAX: usize = 1_000;
-/// Only short transactions write a schedule.
-const LOCK_WAIT_MAX: Duration = Duration::from_secs(10);
 /// So many attempts take no lock. Mostly the first succeeds, or the second finds that another node has done the work.
 const UNLOCKED_ATTEMPTS: u32 = 2;
 
@@ -167,16 +164,9 @@ impl ScheduleReads {
         if self.0.fetch_add(1, Ordering::Relaxed) < UNLOCKED_ATTEMPTS {
             records::get(txn, keys::schedule(id)).await
         } else {
-            locked(txn, id).await
+            records::locked(txn, keys::schedule(id)).await
         }
     }
-}
-
-/// Locks a schedule, and reads its newest version.
-pub(crate) async fn locked(txn: &mut Transaction, id: ScheduleId) -> txn::Result<Option<Schedule>> {
-    let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(LOCK_WAIT_MAX));
-    let stored = txn.get(&[keys::schedule(id)], Some(lock)).await?.pop().flatten();
-    stored.map(|bytes| decode::<Schedule>(&bytes)).transpose().map_err(txn::Error::User)
 }
 
 /// Tells the planner of an event, and writes the schedule with its new jobs.

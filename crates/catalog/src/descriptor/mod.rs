@@ -136,6 +136,11 @@ pub struct RoleDescriptor {
 }
 
 impl RoleDescriptor {
+    /// What stands for a dropped role in its jobs and sessions. The prefix is reserved, so it names no other role.
+    pub fn name_after_drop(name: &str) -> String {
+        format!("pg_dropped_{name}")
+    }
+
     /// A role without privileges.
     pub fn new(id: DescriptorId, name: impl Into<String>) -> RoleDescriptor {
         RoleDescriptor {

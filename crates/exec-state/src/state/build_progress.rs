@@ -52,13 +52,13 @@ impl SessionShared {
         });
     }
 
-    fn shown_build(&self) -> Option<IndexBuild> {
+    fn shown_build(&self, catalog: &catalog::Snapshot) -> Option<IndexBuild> {
         let (progress, lockers_total) = self.build.progress.lock().clone()?;
         Some(IndexBuild {
             pid: self.pid,
             database: self.database.0,
             database_name: self.database_name.clone(),
-            user: self.login.session.name.clone(),
+            user: self.shown_user(catalog),
             table: progress.table,
             index: progress.index,
             command: progress.command.to_owned(),
@@ -76,7 +76,8 @@ impl SessionShared {
 impl Node {
     /// The index builds that the sessions of this node show.
     pub fn index_builds_here(&self) -> Vec<IndexBuild> {
-        self.sessions().iter().filter_map(|session| session.shown_build()).collect()
+        let catalog = self.catalog.latest();
+        self.sessions().iter().filter_map(|session| session.shown_build(&catalog)).collect()
     }
 
     /// Those of all nodes, by process id.

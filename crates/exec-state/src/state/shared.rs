@@ -524,6 +524,11 @@ impl SessionShared {
         self.settings.lock().identity().clone()
     }
 
+    /// The present name of the role that has logged in. Views decide by this name who sees the session.
+    pub fn shown_user(&self, catalog: &catalog::Snapshot) -> String {
+        catalog.present_role_name(self.login.session.id, &self.login.session.name)
+    }
+
     /// SQL's session_user.
     pub fn session_user(&self) -> String {
         self.identity().session.name.clone()

@@ -223,6 +223,36 @@ impl Tx {
             && self.effects.notifications.is_empty()
     }
 
+    /// Makes jobs and schedules follow the roles that it has created, renamed or dropped (J8). The catalog is locked.
+    /// Returns whether there are such roles.
+    async fn rename_job_users(&mut self, node: &Node) -> txn::Result<bool> {
+        // For each name: what replaces it, in the records that were created before a time.
+        let mut names = std::collections::BTreeMap::new();
+        for id in self.changed() {
+            let old = self.committed_catalog().role_by_id(id).map(|role| &role.name);
+            let new = self.catalog.role_by_id(id).map(|role| &role.name);
+            if old == new {
+                continue;
+            }
+            if let Some(old) = old {
+                names.insert(old.clone(), (self.catalog.present_role_name(id, old), base::Timestamp::MAX));
+            }
+            if let Some(new) = new {
+                // A node of 0.5.0 leaves the name in the records when it drops or renames a role.
+                let dropped = catalog::RoleDescriptor::name_after_drop(new);
+                names.entry(new.clone()).or_insert((dropped, self.txn.age()));
+            }
+        }
+        if names.is_empty() {
+            return Ok(false);
+        }
+        let renamed = |user: &str, created: base::Timestamp| {
+            names.get(user).filter(|(_, before)| created < *before).map(|(name, _)| name.clone())
+        };
+        node.durable_jobs.rename_users(&mut self.txn, &renamed).await?;
+        Ok(true)
+    }
+
     /// COMMIT, after deferred constraints have been checked. An error comes with its cause, see [`from_commit`].
     pub async fn commit(mut self, node: &Arc<Node>) -> Result<txn::Committed> {
         let mut published = None;
@@ -231,11 +261,13 @@ impl Tx {
         }
         let (mut has_schedules, mut lacks_choices) = (false, false);
         let mut limits_before = 0;
+        let mut has_role_names = false;
         if self.has_ddl() {
             limits_before = node.catalog.limits.generation();
             let lacks = |descriptor| crate::older_definitions::lacks_choices(&self.catalog, descriptor);
             lacks_choices = self.changed().filter_map(|id| self.catalog.get(id)).any(lacks);
             published = Some(self.publish().await?);
+            has_role_names = self.rename_job_users(node).await?;
             let written = crate::row_ttl::write_schedules(&mut self, node).await;
             has_schedules = written?;
         }
@@ -256,7 +288,7 @@ impl Tx {
         if let Some((session, _)) = &temporary {
             session.temporary_commits.end_commit(committed.as_ref().err());
         }
-        if has_schedules || wakes_jobs {
+        if has_schedules || has_role_names || wakes_jobs {
             // Also after an unknown outcome.
             node.durable_jobs.announce().await;
         }
@@ -269,10 +301,11 @@ impl Tx {
         }
         if let Some(catalog) = published {
             node.catalog.keep(&catalog);
-            if node.catalog.limits.generation() != limits_before
+            if (has_role_names || node.catalog.limits.generation() != limits_before)
                 && let Some(gateways) = node.gateways.get()
             {
-                // A node whose statements are all long would not read the catalog by itself (RL1).
+                // A node whose statements are all long would not read the catalog by itself (RL1). Nor would
+                // an idle one, which must not show its sessions under a name that another role may get.
                 gateways.refresh_limits().await;
             }
             node.garbage.notify_one();

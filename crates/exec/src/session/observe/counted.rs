@@ -73,7 +73,7 @@ impl Session {
         }
         let job = portal.prepared.parsed.as_ref().and_then(|parsed| {
             let job = Job::new(job_kind(parsed.kind())?, parsed.normalized(TEXT_BYTES_MAX));
-            let session = Some((self.shared.pid, self.shared.login.session.name.clone()));
+            let session = Some((self.shared.pid, self.shared.shown_user(&self.node.catalog.latest())));
             Some(Box::new(self.node.begin_job(Job { session, ..job })))
         });
         Counting { began, is_first: !portal.has_begun(), job }
