@@ -56,6 +56,21 @@ def test_a_webhook_with_a_size_limit_gets_smaller_batches(db, webhook, answer):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(("status", "state"), [(503, "trying again"), (422, "paused")])
+def test_a_monitor_does_not_see_what_the_sink_has_answered(db, webhook, status, state):
+    db.run("CREATE ROLE ops IN ROLE pg_monitor")
+    webhook.status = lambda: status
+    job = create(db, webhook.url, "initial_scan_only, on_error = pause")
+    eventually(lambda: (show(db, job).running_status or "").startswith(f"{state} after: the webhook"))
+    with db.connect() as ops:
+        ops.execute("SET enforce_privileges = on")
+        ops.execute("SET SESSION AUTHORIZATION ops")
+        for question in ("SHOW JOBS", "SHOW CHANGEFEED JOBS", "TABLE holdfast_jobs"):
+            monitored = str(ops.execute(question).fetchall())
+            assert f"{state} after an error" in monitored and "has answered" not in monitored, question
+
+
+@pytest.mark.long
 def test_a_refused_message_pauses_the_feed_and_is_not_skipped(db, webhook):
     webhook.refusal = lambda body: b'"key": [77]' in body and 422
     paused = export(db, webhook, ", on_error = pause")

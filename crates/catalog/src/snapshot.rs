@@ -712,7 +712,8 @@ impl Snapshot {
     /// The name under which the jobs and sessions of a role are shown. If the role is gone, this is
     /// [`RoleDescriptor::name_after_drop`] of the name that it had.
     pub fn present_role_name(&self, id: DescriptorId, earlier_name: &str) -> String {
-        self.role_by_id(id).map_or_else(|| RoleDescriptor::name_after_drop(earlier_name), |role| role.name.clone())
+        self.role_by_id(id)
+            .map_or_else(|| RoleDescriptor::name_after_drop(earlier_name), |role| role.name.clone())
     }
 
     /// The privileges and policies of an object, unless they are the default.

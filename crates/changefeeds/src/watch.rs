@@ -23,7 +23,7 @@ type Limits = BTreeMap<JobId, (String, Duration)>;
 /// A feed that runs or is paused.
 #[derive(Clone, Debug)]
 pub struct Feed {
-    /// Its job. While its sink fails, [`JobStatus::activity`] has the error.
+    /// Its job. While its sink fails, [`JobStatus::obstacle`] has the error.
     pub job: JobStatus,
     /// The sink has acknowledged all changes up to this. `None` until the initial scan is complete.
     pub high_water: Option<Timestamp>,
@@ -94,10 +94,8 @@ impl Service {
     pub fn update_gauges(&self) {
         let (feeds, metrics) = (list(self.node()), &self.metrics);
         let paused = feeds.iter().filter(|feed| feed.job.state == State::Paused).count();
-        let retrying = feeds
-            .iter()
-            .filter(|feed| feed.job.state == State::Running && feed.job.activity.is_some())
-            .count();
+        let retrying =
+            feeds.iter().filter(|feed| feed.job.state == State::Running && feed.job.is_retrying()).count();
         metrics.lag.set(feeds.iter().map(|feed| feed.lag).max().unwrap_or_default().as_secs_f64());
         metrics.running.set((feeds.len() - paused - retrying) as i64);
         metrics.retrying.set(retrying as i64);

@@ -117,7 +117,7 @@ impl ListedJob {
     pub fn hide_with(&mut self, hide: impl FnOnce(&mut JobStatus)) {
         if let Some(stored) = &mut self.stored {
             hide(stored);
-            self.job.progress.clone_from(&stored.activity);
+            self.job.progress = stored.running_status();
         }
     }
 
@@ -130,7 +130,7 @@ impl ListedJob {
         };
         let job = Job {
             state,
-            progress: stored.activity.clone(),
+            progress: stored.running_status(),
             node: stored.node,
             started: Some(to_postgres(stored.created.wall)),
             ended: stored.ended.map(|ended| to_postgres(ended.wall)),
@@ -194,7 +194,8 @@ impl Node {
     /// Lists a job that begins now at this node.
     pub fn begin_job(&self, job: Job) -> RunningJob {
         let job = Job { node: Some(self.coordinator.node()), started: Some(self.now()), ..job };
-        let role = job.session.as_ref().and_then(|(_, name)| self.catalog.latest().role(name).map(|role| role.id));
+        let role =
+            job.session.as_ref().and_then(|(_, name)| self.catalog.latest().role(name).map(|role| role.id));
         let mut jobs = self.jobs.lock();
         jobs.next += 1;
         let id = jobs.next;

@@ -100,11 +100,13 @@ fn withheld(rights: &Rights, catalog: &Snapshot, role: &str) -> Option<String> {
 /// Takes the text out of a job's errors if it may quote rows, unless the user has the privileges of the job's role.
 pub(crate) fn hide_values(job: &mut ::jobs::JobStatus, rights: &Rights, catalog: &Snapshot) {
     let Some(instead) = withheld(rights, catalog, &job.user) else { return };
-    // Other jobs try again only after errors of the cluster or of an external system.
-    let may_quote_rows = job.state == ::jobs::State::Paused || job.kind == "SUBSCRIPTION";
-    let after_error = job.activity.as_deref().and_then(|activity| activity.split_once(" after: "));
-    if may_quote_rows && let Some((state, _)) = after_error {
+    // Their errors repeat rows, and what another server has answered to rows and credentials.
+    // Other jobs try again or pause only after errors of the cluster or of a store for backups.
+    let is_stream = matches!(job.kind.as_str(), "CHANGEFEED" | "SUBSCRIPTION");
+    if is_stream && job.obstacle.is_some() {
+        let state = if job.is_retrying() { "trying again" } else { "paused" };
         job.activity = Some(format!("{state} after an error: {instead}"));
+        job.obstacle = None;
     }
     if job.kind == crate::row_ttl::KIND {
         for warning in &mut job.warnings {
@@ -115,7 +117,7 @@ pub(crate) fn hide_values(job: &mut ::jobs::JobStatus, rights: &Rights, catalog:
     let is_about_cluster = |code: &str| {
         ["08", "28", "40", "53", "55", "57", "58", "72"].iter().any(|class| code.starts_with(class))
     };
-    if let Some(error) = job.error.as_mut().filter(|it| !is_about_cluster(it.code())) {
+    if let Some(error) = job.error.as_mut().filter(|it| is_stream || !is_about_cluster(it.code())) {
         let message = format!("SQLSTATE {}: {instead}", error.code());
         *error = datum::Error::new(datum::error::sqlstate::INSUFFICIENT_PRIVILEGE, message);
     }

@@ -63,8 +63,10 @@ pub struct JobStatus {
     pub user: String,
     /// Its state.
     pub state: State,
-    /// What it does now, or why it waits.
+    /// What it does now. This has no values of rows.
     pub activity: Option<String>,
+    /// The error after which it tries again, or why it is paused. This may quote rows.
+    pub obstacle: Option<String>,
     /// How far it is, from 0 to 1.
     pub fraction: f64,
     /// When it was created.
@@ -83,6 +85,22 @@ pub struct JobStatus {
     pub protected: Option<Timestamp>,
     /// [`crate::Outcome::result`], if it has succeeded; or the last [`crate::Progress::result`].
     pub result: Bytes,
+}
+
+impl JobStatus {
+    /// Whether it tries again after an error.
+    pub fn is_retrying(&self) -> bool {
+        self.obstacle.is_some() && self.state != State::Paused
+    }
+
+    /// What it does now, or why it waits.
+    pub fn running_status(&self) -> Option<String> {
+        match &self.obstacle {
+            Some(error) if self.is_retrying() => Some(format!("trying again after: {error}")),
+            Some(why) => Some(why.clone()),
+            None => self.activity.clone(),
+        }
+    }
 }
 
 /// A schedule.
@@ -225,19 +243,16 @@ impl Job {
             (None, _) => 0.0,
         };
         let mut claims = std::iter::once(&self.claim).chain(pieces.iter().map(|piece| &piece.claim));
-        let activity = match (claims.find_map(|claim| claim.last_error.as_ref()), state) {
-            (Some(error), State::Running | State::Reverting) => Some(format!("trying again after: {error}")),
-            (Some(why), State::Paused) => Some(why.clone()),
-            (None, State::Running) => self.stage.as_ref().map(|stage| stage.activity.clone()),
-            _ => None,
-        };
+        let obstacle = claims.find_map(|claim| claim.last_error.clone()).filter(|_| !state.has_ended());
+        let stage = self.stage.as_ref().filter(|_| state == State::Running && obstacle.is_none());
         JobStatus {
             id: self.id,
             kind: self.kind.clone(),
             description: self.description.clone(),
             user: self.user.clone(),
             state,
-            activity,
+            activity: stage.map(|stage| stage.activity.clone()),
+            obstacle,
             fraction,
             created: self.created,
             ended: self.ended,

@@ -84,11 +84,12 @@ fn changefeeds(visit: &Visit<'_>) -> Html {
     all.iter_mut().for_each(|feed| visit.observer.hide_values(&mut feed.job));
     let rows = all.iter().filter(|feed| visit.observer.sees_sessions_of(&feed.job.user)).map(|feed| {
         let job = &feed.job;
-        let tone = if job.activity.is_some() { Tone::Warn } else { Tone::Plain };
+        let status = job.running_status();
+        let tone = if status.is_some() { Tone::Warn } else { Tone::Plain };
         [
             html!("job {}<small>{}</small>", job.id.0, job.user),
             tone.badge(job.state.name()),
-            html!("{}{}", code(&job.description, DESCRIPTION_BYTES_MAX), small(job.activity.as_ref())),
+            html!("{}{}", code(&job.description, DESCRIPTION_BYTES_MAX), small(status)),
             optional(job.node.map(|node| node.0)),
             lag(feed.lag),
         ]

@@ -50,7 +50,7 @@ fn stored_job_row(job: &JobStatus) -> Value {
         "kind": job.kind,
         "state": job.state.name(),
         "fraction": job.fraction,
-        "retrying": job.activity.as_ref().is_some_and(|activity| activity.starts_with("trying again")),
+        "retrying": job.is_retrying(),
         "sqlstate": job.error.as_ref().map(datum::Error::code),
         "node": job.node.map(|node| node.0),
         "schedule": job.schedule.map(|schedule| schedule.0),

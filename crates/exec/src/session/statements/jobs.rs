@@ -220,7 +220,7 @@ impl Session {
         match (job.state, &job.error) {
             (State::Succeeded, _) => Ok(job_rows::finished(&job, &self.node.backups()?.totals(&job)?)),
             (State::Paused, _) => {
-                let why = job.activity.as_ref().map_or_else(String::new, |why| format!(": {why}"));
+                let why = job.obstacle.as_ref().map_or_else(String::new, |why| format!(": {why}"));
                 Err(stopped(&format!("paused{why}"))
                     .hint(format!("RESUME JOB {id} continues it, and CANCEL JOB {id} ends it.")))
             }
