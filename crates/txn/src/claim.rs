@@ -15,8 +15,8 @@ use proto::{
 };
 
 use crate::buffer::OwnWrites;
-use crate::claim_ahead::ClaimedKey;
 use crate::error::Error;
+use crate::lock_batch::Answer;
 use crate::planted::{self, Bug};
 use crate::read::unexpected;
 use crate::read_set::is_successor;
@@ -46,7 +46,7 @@ pub(crate) struct Claims {
     /// The keys that the last claim has found absent, and its snapshot.
     last: (Vec<Key>, Timestamp),
     /// The answers of [`Transaction::claim_ahead`].
-    pub ahead: HashMap<Key, ClaimedKey>,
+    pub ahead: HashMap<Key, Answer>,
     /// Targets of foreign keys that are locked and guarded.
     pub parents: HashSet<Key>,
 }
@@ -207,6 +207,15 @@ impl Transaction {
         fits
     }
 
+    /// Takes the room that a request for so many keys needs, and returns its purpose. A claim without room only waits.
+    pub(crate) fn reserve_for(&mut self, purpose: LockPurpose, count: usize) -> LockPurpose {
+        if purpose == LockPurpose::Claim && !self.reserve_claims(count) {
+            LockPurpose::Await
+        } else {
+            purpose
+        }
+    }
+
     /// Takes so much of the smaller room for locks that cost more than claims, if the transaction has it.
     pub fn reserve_unpacked(&mut self, cost: usize) -> bool {
         let fits = self.locks.claims.unpacked + cost <= UNPACKED_MAX && self.reserve_claims(cost);
@@ -227,7 +236,7 @@ impl Transaction {
     /// Claims ascending keys. They do not go into the read set.
     async fn claim_once(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>, Error> {
         let at_once = LockOptions { wait: LockWait::NoWait, ..lock };
-        if lock.purpose == LockPurpose::Claim && !self.reserve_claims(keys.len()) {
+        if self.reserve_for(lock.purpose, keys.len()) != lock.purpose {
             return match self.send_claim(keys, at_once.with_purpose(LockPurpose::Await)).await {
                 Err(Error::Locked { .. }) => {
                     self.send_claim(keys, lock.with_purpose(LockPurpose::Await)).await
@@ -265,6 +274,7 @@ impl Transaction {
         }
     }
 
+    /// Reads keys with a lock of any purpose. They do not go into the read set.
     pub(crate) async fn send_claim(
         &mut self,
         keys: &[Key],

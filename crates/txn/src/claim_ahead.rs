@@ -1,128 +1,72 @@
-//! Claims ahead: ON CONFLICT claims or locks the keys of many rows in one request, and then handles the rows one by one.
+//! Claims ahead: ON CONFLICT claims or locks the keys of many rows in one [batch](crate::lock_batch), and then handles
+//! the rows one by one.
 //!
-//! The answers are recorded at once, as those of single claims are. [`Transaction::claim`] then finds them here. The
-//! request does not wait for a lock, so the rows wait for others in their own order (W3).
+//! The answers are recorded at once, as those of single claims are. [`Transaction::claim`] then finds them here.
 
 use base::Key;
 use bytes::Bytes;
-use proto::{LockOptions, LockPurpose, LockWait};
+use proto::{LockOptions, LockPurpose};
 
 use crate::buffer::OwnWrites;
-use crate::claim::RowOf;
 use crate::error::Error;
+use crate::lock_batch::{Answer, LockBatch, WantedLocks, WantedRows};
 use crate::transaction::Transaction;
 
 /// How often the keys are read while the snapshot moves between them and their rows.
 const READS_MAX: u32 = 3;
 
-/// The answer for a key.
-pub(crate) struct ClaimedKey {
-    pub value: Option<Bytes>,
-    /// If it has a value: whether that is locked.
-    is_locked: bool,
-}
-
-/// A request for claims ahead.
-struct Claim<'a> {
-    keys: &'a [Key],
-    /// Positions in `keys`, in key order.
-    asked: Vec<usize>,
-    lock: LockOptions,
-    row_of: RowOf<'a>,
-    locks_rows: bool,
-}
-
 impl Transaction {
     /// Does what [`Transaction::claim`] would do for each of these keys, unless one would have to wait. Then it returns
-    /// `false`, and holds no new lock. With `locks_rows` it also locks the rows of the index entries that it finds.
+    /// `false`, and holds no new lock.
     ///
     /// # Errors
     /// If a range is unavailable.
-    pub async fn claim_ahead(
-        &mut self,
-        keys: &[Key],
-        lock: LockOptions,
-        row_of: RowOf<'_>,
-        locks_rows: bool,
-    ) -> Result<bool, Error> {
+    pub async fn claim_ahead(&mut self, wanted: &WantedLocks) -> Result<bool, Error> {
         self.forget_claims_ahead();
-        let mut asked = Vec::with_capacity(keys.len());
-        for (position, key) in keys.iter().enumerate() {
-            if self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All))?.is_none() {
-                asked.push(position);
-            }
-        }
-        asked.sort_unstable_by_key(|position| &keys[*position]);
-        asked.dedup_by_key(|position| &keys[*position]);
-        if asked.is_empty() {
+        let keys = self.unwritten(&wanted.keys, OwnWrites::All)?;
+        if keys.is_empty() {
             return Ok(true);
         }
-        let takes = lock.purpose == LockPurpose::ClaimOrLock || self.reserve_claims(asked.len());
-        let purpose = if takes { lock.purpose } else { LockPurpose::Await };
-        let lock =
-            LockOptions { wait: LockWait::NoWait, purpose, number: self.locks.numbering.fresh(), ..lock };
-        let (claim, mut locked) = (Claim { keys, asked, lock, row_of, locks_rows }, Vec::new());
-        match self.read_claimed(&claim, &mut locked).await {
+        let lock = wanted.lock.with_purpose(self.reserve_for(wanted.lock.purpose, keys.len()));
+        let mut batch = self.begin_lock_batch();
+        match self.read_claimed(&mut batch, &keys, lock, wanted.rows.as_ref()).await {
             Ok(Some(answers)) => {
                 self.record_claimed(answers, lock);
                 Ok(true)
             }
             // The claim of one of the rows meets the same, and reports it.
             Ok(None) | Err(Error::Locked { .. } | Error::Conflict { .. }) => {
-                self.level.has_lost_row = false;
-                self.give_up_locks(locked, lock.number).await;
+                self.abandon_locks(batch).await;
                 Ok(false)
             }
             Err(error) => Err(error),
         }
     }
 
-    /// The answers for the keys and for their rows, all at the present snapshot. Adds the keys that it may lock to `locked`.
+    /// The answers for the keys and for their locked rows, all at the present snapshot.
     async fn read_claimed(
         &mut self,
-        claim: &Claim<'_>,
-        locked: &mut Vec<Key>,
-    ) -> Result<Option<Vec<(Key, ClaimedKey)>>, Error> {
-        let keys: Vec<Key> = claim.asked.iter().map(|position| claim.keys[*position].clone()).collect();
-        let purpose = if claim.locks_rows { LockPurpose::ClaimOrLock } else { LockPurpose::Await };
+        batch: &mut LockBatch,
+        keys: &[Key],
+        lock: LockOptions,
+        rows: Option<&WantedRows>,
+    ) -> Result<Option<Vec<(Key, Answer)>>, Error> {
         for _ in 0..READS_MAX {
-            let mut answers = self.ask_claimed(keys.clone(), claim.lock, locked).await?;
-            let mut rows = Vec::new();
-            for (position, (_, claimed)) in claim.asked.iter().zip(&answers) {
-                rows.extend(claimed.value.as_ref().and_then(|value| (claim.row_of)(*position, value)));
+            let mut answers = self.send_locks(batch, keys, lock).await?;
+            let read_ts = self.read_ts();
+            if let Some(rows) = rows {
+                let row_keys = rows.keys(&answers);
+                let of_rows = self.send_locks(batch, &row_keys, rows.lock).await?;
+                answers.extend(of_rows.into_iter().filter(|(_, row)| row.is_locked));
             }
-            if rows.is_empty() {
-                return Ok(Some(answers));
-            }
-            rows.sort_unstable();
-            rows.dedup();
-            // Writers lock rows, and not their entries.
-            let before = self.read_ts();
-            let rows = self.ask_claimed(rows, claim.lock.with_purpose(purpose), locked).await?;
-            if self.read_ts() == before {
-                answers.extend(rows.into_iter().filter(|_| claim.locks_rows));
+            if self.read_ts() == read_ts {
                 return Ok(Some(answers));
             }
         }
         Ok(None)
     }
 
-    async fn ask_claimed(
-        &mut self,
-        keys: Vec<Key>,
-        lock: LockOptions,
-        locked: &mut Vec<Key>,
-    ) -> Result<Vec<(Key, ClaimedKey)>, Error> {
-        if lock.purpose != LockPurpose::Await {
-            self.note_locks(keys.clone()).await;
-            locked.extend_from_slice(&keys);
-        }
-        let (values, is_locked) =
-            (self.send_claim(&keys, lock).await?, lock.purpose == LockPurpose::ClaimOrLock);
-        Ok(keys.into_iter().zip(values).map(|(key, value)| (key, ClaimedKey { value, is_locked })).collect())
-    }
-
-    fn record_claimed(&mut self, answers: Vec<(Key, ClaimedKey)>, lock: LockOptions) {
+    fn record_claimed(&mut self, answers: Vec<(Key, Answer)>, lock: LockOptions) {
         base::sometimes!("an upsert claimed the keys of several rows at once");
         let mut absent = Vec::new();
         for (key, claimed) in answers {

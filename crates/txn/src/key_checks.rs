@@ -1,5 +1,5 @@
 //! [`KeyCheck`]: the check of unique keys, or of the targets of foreign keys, for rows that are already in the write
-//! buffer. Many of them go out together (W3 to W6 in docs/internals/round-trips.md).
+//! buffer. Many of them go out in one [batch](crate::lock_batch) (W4 to W6 in docs/internals/round-trips.md).
 //!
 //! ```text
 //!   try_checks ── all keys at once, without waiting ──┬─ all as expected ─► recorded, as the single checks would be
@@ -11,18 +11,18 @@ use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use futures::future::join_all;
 use proto::{
-    GetRequest, GuardKind, KvError, LockNumbers, LockOptions, LockPurpose, LockStrength, LockWait,
-    ReadOptions, Request, Response,
+    GetRequest, GuardKind, KvError, LockOptions, LockPurpose, LockStrength, LockWait, Request, Response,
 };
 
 use crate::buffer::{OwnWrites, Savepoint, Sequence};
 use crate::claim::RowOf;
 use crate::error::Error;
+use crate::lock_batch::{LockBatch, ascending};
 use crate::read::Tries;
 use crate::transaction::Transaction;
 use crate::view::Snapshot;
 
-/// How often a try is sent while it meets the intents of commits.
+/// How often checks are sent while they meet the intents of commits.
 const SENDS_MAX: u32 = 3;
 
 /// The answer to a Get.
@@ -182,40 +182,26 @@ impl Transaction {
     }
 
     async fn check_together(&mut self, checks: &[(&KeyCheck, RowOf<'_>)]) -> Result<bool, Error> {
-        let (snapshot, number) = (self.snapshot()?, self.locks.numbering.fresh());
-        let (mut requests, mut locked) = (Vec::new(), Vec::new());
+        let snapshot = self.snapshot()?;
+        let mut batch = self.begin_lock_batch();
+        let mut requests = Vec::new();
         for kind in [CheckKind::Unique, CheckKind::LockedTarget, CheckKind::LockedEntry, CheckKind::Target] {
             let of_kind = checks.iter().filter(|(check, _)| check.kind == kind);
-            let mut keys: Vec<Key> = of_kind.flat_map(|(check, _)| check.keys.iter().cloned()).collect();
-            keys.sort_unstable();
-            keys.dedup();
-            if keys.is_empty() {
-                continue;
+            let keys = ascending(of_kind.flat_map(|(check, _)| check.keys.iter().cloned()));
+            if !keys.is_empty() {
+                requests.push(self.check_request(&mut batch, kind, keys, snapshot).await);
             }
-            let read = self.options_of_try(kind, keys.len(), snapshot, number);
-            if read.lock.is_some_and(|lock| lock.purpose != LockPurpose::Await) {
-                locked.extend(keys.iter().cloned());
-            }
-            requests.push((kind, GetRequest { keys, read }));
         }
-        if !locked.is_empty() {
-            self.note_locks(locked.clone()).await;
-        }
-        let rows =
-            self.send_try(&requests, snapshot).await.map(|found| rows_of_entries(checks, &requests, &found));
-        let (mut holds, mut row_count) = (rows.is_some(), 0);
-        if let Some(keys) = rows.filter(|rows| !rows.is_empty()) {
-            let read = self.options_of_try(CheckKind::LockedTarget, keys.len(), snapshot, number);
-            self.note_locks(keys.clone()).await;
-            row_count = keys.len();
-            locked.extend(keys.iter().cloned());
-            holds = self
-                .send_try(&[(CheckKind::LockedTarget, GetRequest { keys, read })], snapshot)
-                .await
-                .is_some();
+        let found = self.send_checks(&requests, snapshot).await;
+        let rows = found.as_ref().map_or(Vec::new(), |found| rows_of_entries(checks, &requests, found));
+        let row_count = rows.len();
+        let mut holds = found.is_some();
+        if row_count > 0 {
+            let request = self.check_request(&mut batch, CheckKind::LockedTarget, rows, snapshot).await;
+            holds = self.send_checks(&[request], snapshot).await.is_some();
         }
         if !holds {
-            self.give_up_locks(locked, number).await;
+            self.abandon_locks(batch).await;
             return Ok(false);
         }
         base::sometimes!("several checks of keys went out together");
@@ -234,35 +220,37 @@ impl Transaction {
         Ok(true)
     }
 
-    /// The options with which a single check would read so many keys, except that it does not wait.
-    fn options_of_try(
+    /// The request that a single check of these keys would send, except that it is part of the batch.
+    async fn check_request(
         &mut self,
+        batch: &mut LockBatch,
         kind: CheckKind,
-        count: usize,
+        keys: Vec<Key>,
         snapshot: Snapshot,
-        number: u64,
-    ) -> ReadOptions {
-        let mut read = self.read_options(snapshot);
-        let purpose = match kind {
-            CheckKind::Unique if self.reserve_claims(count) => Some(LockPurpose::Claim),
-            CheckKind::Unique => Some(LockPurpose::Await),
-            CheckKind::LockedTarget | CheckKind::LockedEntry => Some(LockPurpose::Reference),
-            CheckKind::Target => None,
+    ) -> (CheckKind, GetRequest) {
+        let (strength, purpose) = match kind {
+            CheckKind::Unique => {
+                (LockStrength::NoKeyUpdate, self.reserve_for(LockPurpose::Claim, keys.len()))
+            }
+            _ => (LockStrength::KeyShare, LockPurpose::Reference),
         };
+        let mut read = self.read_options(snapshot);
         // A claim looks at the newest versions, and the guard of a target finds a later deletion.
-        if purpose != Some(LockPurpose::Await) {
+        if purpose != LockPurpose::Await {
             read.uncertainty_limit = read.read_ts;
         } else if self.reads_kept_snapshot() {
             read.uncertainty_limit = Timestamp::MAX;
         }
-        let strength =
-            if kind == CheckKind::Unique { LockStrength::NoKeyUpdate } else { LockStrength::KeyShare };
-        read.lock = purpose.map(|purpose| LockOptions { strength, wait: LockWait::NoWait, purpose, number });
-        read
+        if kind != CheckKind::Target {
+            let lock = LockOptions::new(strength, LockWait::NoWait).with_purpose(purpose);
+            read.lock = Some(self.add_locks(batch, &keys, lock).await);
+        }
+        (kind, GetRequest { keys, read })
     }
 
-    /// The answers, if all keys are as expected. After any error the single checks find out what is wrong.
-    async fn send_try(
+    /// The answers, if all keys are as expected. After any error the single checks find out what is wrong. Unlike
+    /// [`Transaction::send_locks`] it sends several requests at once, so it cannot move the snapshot.
+    async fn send_checks(
         &mut self,
         requests: &[(CheckKind, GetRequest)],
         snapshot: Snapshot,
@@ -296,17 +284,9 @@ impl Transaction {
         }
         None
     }
-
-    /// Frees the locks of a try, and waits for that: the next request may wait for a transaction that needs them.
-    pub(crate) async fn give_up_locks(&mut self, keys: Vec<Key>, number: u64) {
-        if !keys.is_empty() {
-            self.unlock_numbers(keys, LockNumbers::of(number));
-            self.coordinator.unlocked(self.txn.id).await;
-        }
-    }
 }
 
-/// The rows of the entries that a try has found, in order.
+/// The rows of the entries that the checks have found, in order.
 fn rows_of_entries(
     checks: &[(&KeyCheck, RowOf<'_>)],
     requests: &[(CheckKind, GetRequest)],
@@ -321,7 +301,5 @@ fn rows_of_entries(
         let entries = check.keys.iter().zip(&check.positions);
         rows.extend(entries.filter_map(|(key, position)| row_of(*position, value_of(key)?)));
     }
-    rows.sort_unstable();
-    rows.dedup();
-    rows
+    ascending(rows.into_iter())
 }

@@ -1,15 +1,15 @@
-//! Locks ahead: the rows that the next calls of a routine will probably change are locked and read in one request (W9 in
-//! docs/internals/round-trips.md).
+//! Locks ahead: the keys that the next calls of a routine will probably lock or claim go out in one
+//! [batch](crate::lock_batch). They are guessed, so each counts only when a statement uses it (W9 in
+//! docs/internals/lock-batches.md).
 //!
 //! ```text
-//!   try all, under a new number ──► statements use some ──┬─ all were used: the locks stay
-//!     └─ refused: free the number                         └─ else: lock the used ones again, free the number
+//!   lock all ──► statements use some ──┬─ all were used: the locks stay
+//!                                      └─ else: lock the used ones again, and free the number of the batch
 //! ```
-//! The keys of upserts are [claimed](claims) in the same try.
+//! DO NOTHING does not lock a duplicate. Under READ COMMITTED that may go after the batch, so it counts only if the
+//! snapshot of the statement has it too (W10).
 
-mod claims;
-
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
@@ -18,36 +18,12 @@ use proto::{BoxFuture, Guard, GuardKind, LockOptions, LockPurpose, LockStrength,
 use crate::buffer::{OwnWrites, Sequence};
 use crate::error::Error;
 use crate::isolation::SnapshotRule;
+use crate::lock_batch::{Answer, LockBatch, WantedLocks};
 use crate::planted::{self, Bug};
 use crate::shared_snapshot::AGE_MAX;
 use crate::transaction::Transaction;
 
-/// Keys that are to get the same lock ahead.
-pub struct WantedLocks {
-    /// That of the statement which will use them. It may be a claim.
-    pub lock: LockOptions,
-    /// They ascend.
-    pub keys: Vec<Key>,
-    /// Set if some are entries of secondary indexes.
-    pub rows: Option<WantedRows>,
-}
-
-/// The rows of the entries that a try finds. It asks for them too.
-pub struct WantedRows {
-    /// Their lock.
-    pub lock: LockOptions,
-    /// For a key and its value: the key of its row, if it is an entry.
-    pub row_of: Box<dyn Fn(&Key, &Bytes) -> Option<Key> + Send + Sync>,
-}
-
-impl WantedLocks {
-    /// For primary keys.
-    pub fn of_rows(lock: LockOptions, keys: Vec<Key>) -> WantedLocks {
-        WantedLocks { lock, keys, rows: None }
-    }
-}
-
-/// The rows that one try has locked.
+/// The rows that one batch has locked.
 pub(crate) struct LocksAhead {
     groups: Vec<Group>,
     /// The number of their locks, and that of the savepoint in which they were taken.
@@ -67,20 +43,19 @@ struct Group {
 }
 
 struct Row {
-    value: Option<Bytes>,
-    is_locked: bool,
+    answer: Answer,
     is_used: bool,
 }
 
 impl Group {
     fn locked(&self, is_used: bool) -> impl Iterator<Item = &Key> {
-        self.rows.iter().filter(move |(_, row)| row.is_locked && row.is_used == is_used).map(|it| it.0)
+        self.rows.iter().filter(move |(_, row)| row.answer.is_locked && row.is_used == is_used).map(|it| it.0)
     }
 
     /// The used locks on rows, or those on absent keys.
     fn used(&self, has_row: bool) -> impl Iterator<Item = &Key> {
-        let is_used = move |row: &Row| row.is_locked && row.is_used && row.value.is_some() == has_row;
-        self.rows.iter().filter(move |(_, row)| is_used(row)).map(|it| it.0)
+        let is_wanted = move |answer: &Answer| answer.is_locked && answer.value.is_some() == has_row;
+        self.rows.iter().filter(move |(_, row)| row.is_used && is_wanted(&row.answer)).map(|it| it.0)
     }
 
     /// Whether a statement with this snapshot can use the answers.
@@ -94,27 +69,18 @@ impl Transaction {
     /// [`Transaction::end_locks_ahead`] before any wait that is not for a row.
     pub async fn lock_ahead(&mut self, wanted: Vec<WantedLocks>) -> bool {
         self.end_locks_ahead().await;
-        let (number, mut wanted) = (self.locks.numbering.fresh(), VecDeque::from(wanted));
-        let (_refusal, mut groups, mut asked) = (self.refuse_wide_reads(), Vec::new(), Vec::new());
+        let mut batch = self.begin_lock_batch();
+        let _refusal = self.refuse_wide_reads();
         let claims = self.claim_mark();
-        while let Some(WantedLocks { lock, keys, rows }) = wanted.pop_front() {
-            let Some(group) = self.try_group(lock, keys, number, &mut asked).await else {
-                self.level.has_lost_row = false;
-                self.give_up_locks(asked, number).await;
-                self.refund_claims(claims);
-                return false;
-            };
-            if let Some(WantedRows { lock, row_of }) = rows {
-                let keys: BTreeSet<Key> =
-                    group.rows.iter().filter_map(|(key, row)| row_of(key, row.value.as_ref()?)).collect();
-                wanted.push_back(WantedLocks::of_rows(lock, Vec::from_iter(keys)));
-            }
-            groups.push(group);
-        }
+        let Some(groups) = self.lock_groups(&mut batch, VecDeque::from(wanted)).await else {
+            self.abandon_locks(batch).await;
+            self.refund_claims(claims);
+            return false;
+        };
         base::sometimes!("the rows that a routine changes were locked for several calls");
         self.ahead.locks = Some(Box::new(LocksAhead {
             groups,
-            number,
+            number: batch.number,
             savepoint_number: self.locks.numbering.current(),
             sequence: self.buffer.read_sequence(OwnWrites::All),
             holds_mark: self.holds.mark(),
@@ -123,40 +89,29 @@ impl Transaction {
         true
     }
 
-    /// One request of a try. Adds the keys that it may lock to `asked`.
-    async fn try_group(
+    /// Sends one request for each group, and then those for the rows of entries. `None` if one is refused.
+    async fn lock_groups(
         &mut self,
-        lock: LockOptions,
-        keys: Vec<Key>,
-        number: u64,
-        asked: &mut Vec<Key>,
-    ) -> Option<Group> {
-        // No claim asks for a key that the transaction has written.
-        let is_claim = lock.purpose.is_claim();
-        let keys = if is_claim { self.unwritten(&keys, OwnWrites::All).ok()? } else { keys };
-        if lock.purpose == LockPurpose::Claim && !self.reserve_claims(keys.len()) {
-            return None;
+        batch: &mut LockBatch,
+        mut wanted: VecDeque<WantedLocks>,
+    ) -> Option<Vec<Group>> {
+        let mut groups = Vec::new();
+        while let Some(WantedLocks { lock, keys, rows }) = wanted.pop_front() {
+            // No claim asks for a key that the transaction has written.
+            let keys =
+                if lock.purpose.is_claim() { self.unwritten(&keys, OwnWrites::All).ok()? } else { keys };
+            if self.reserve_for(lock.purpose, keys.len()) != lock.purpose {
+                return None;
+            }
+            if lock.purpose == LockPurpose::Await && !keys.is_empty() {
+                self.note_batch_keys(batch, &keys).await;
+            }
+            let answers = self.send_locks(batch, &keys, lock).await.ok()?;
+            wanted.extend(rows.map(|rows| WantedLocks::of_rows(rows.lock, rows.keys(&answers))));
+            let rows = answers.into_iter().map(|(key, answer)| (key, Row { answer, is_used: false }));
+            groups.push(Group { lock, read_ts: self.read_ts()?, rows: rows.collect() });
         }
-        let mut values = Vec::new();
-        if !keys.is_empty() {
-            self.note_locks(keys.clone()).await;
-            asked.extend_from_slice(&keys);
-            let tried = LockOptions { wait: LockWait::NoWait, number, ..lock };
-            values = match is_claim {
-                true => self.send_claim(&keys, tried).await.ok()?,
-                false => self.read_exactly(&keys, Some(tried)).await.ok()?,
-            };
-        }
-        let rows = values.into_iter().map(|value| {
-            let is_locked = match lock.purpose {
-                LockPurpose::Await => false,
-                LockPurpose::Claim => value.is_none(),
-                LockPurpose::ClaimOrLock => true,
-                _ => value.is_some(),
-            };
-            Row { value, is_locked, is_used: false }
-        });
-        Some(Group { lock, read_ts: self.read_ts()?, rows: keys.into_iter().zip(rows).collect() })
+        Some(groups)
     }
 
     /// Whether some rows are locked ahead.
@@ -172,7 +127,21 @@ impl Transaction {
         self.ahead.locks.as_ref().is_some_and(|ahead| is_old(ahead.held_at))
     }
 
-    /// What [`Transaction::get`] would do, if all these keys were locked ahead with this lock.
+    /// Adds the duplicates that the batch has not locked to the next read ahead. Returns whether any is not in memory.
+    pub fn want_duplicates(&mut self) -> bool {
+        let groups = self.ahead.locks.iter().flat_map(|ahead| &ahead.groups);
+        let rows = groups.filter(|group| group.lock.purpose == LockPurpose::Claim).flat_map(|it| &it.rows);
+        let keys: Vec<Key> =
+            rows.filter(|(_, row)| !row.answer.is_locked).map(|(key, _)| key.clone()).collect();
+        let mut is_any_wanted = false;
+        for key in &keys {
+            is_any_wanted |= self.want_row(key);
+        }
+        is_any_wanted
+    }
+
+    /// What [`Transaction::get`] would do with this lock, or [`Transaction::claim`] if it is a claim. `None` unless the
+    /// locks ahead answer for all keys.
     ///
     /// # Errors
     /// If a temporary file cannot be read.
@@ -181,50 +150,100 @@ impl Transaction {
         keys: &[Key],
         lock: LockOptions,
     ) -> Result<Option<Vec<Option<Bytes>>>, Error> {
-        let (Some(read_ts), false) = (self.read_ts(), self.is_checking() || self.is_dry_run()) else {
+        let Some(read_ts) = self.read_ts().filter(|_| !self.is_checking() && !self.is_dry_run()) else {
             return Ok(None);
         };
-        let rule = self.rules().snapshot;
         let number = self.locks.numbering.current();
-        let ahead = self.ahead.locks.as_mut().filter(|ahead| ahead.savepoint_number == number);
-        let Some(group) = ahead.and_then(|ahead| ahead.groups.iter_mut().find(|group| group.lock == lock))
-        else {
+        let Some(mut ahead) = self.ahead.locks.take_if(|ahead| ahead.savepoint_number == number) else {
             return Ok(None);
         };
-        let since = group.read_ts;
-        if !group.serves(read_ts, rule) {
-            return Ok(None);
-        }
-        let upto = self.buffer.read_sequence(OwnWrites::BeforeStatement);
-        let (mut values, mut stored) = (Vec::with_capacity(keys.len()), Vec::new());
+        let values = self.use_answers(&mut ahead.groups, keys, lock, read_ts);
+        self.ahead.locks = Some(ahead);
+        values
+    }
+
+    fn use_answers(
+        &mut self,
+        groups: &mut [Group],
+        keys: &[Key],
+        lock: LockOptions,
+        read_ts: Timestamp,
+    ) -> Result<Option<Vec<Option<Bytes>>>, Error> {
+        let is_claim = lock.purpose.is_claim();
+        let rule = self.rules().snapshot;
+        let upto =
+            self.buffer.read_sequence(if is_claim { OwnWrites::All } else { OwnWrites::BeforeStatement });
+        let mut values = Vec::with_capacity(keys.len());
+        // The keys that need their answers, each with the position of its group.
+        let mut answered = Vec::new();
         for key in keys {
-            let Some(row) = group.rows.get(key).filter(|_| !self.deferred.contains(key)) else {
+            if self.deferred.contains(key) {
                 return Ok(None);
+            }
+            let own = self.buffer.get(key, upto)?;
+            // A written key needs no claim, but it may need a stronger lock.
+            if is_claim && own.is_some() {
+                values.push(own.flatten());
+                continue;
+            }
+            let found = groups.iter().enumerate().find_map(|(at, group)| {
+                let row = group.rows.get(key)?;
+                (group.lock == lock && group.serves(read_ts, rule)).then_some((
+                    at,
+                    group.read_ts,
+                    &row.answer,
+                ))
+            });
+            let Some((at, since, answer)) = found else { return Ok(None) };
+            let may_have_changed = match answer.is_locked {
+                true => false,
+                // A duplicate may have gone (W10).
+                false if is_claim => since != read_ts && self.peek_row(key).flatten().is_none(),
+                // Another transaction may have inserted a row that was absent.
+                false => own.is_none(),
             };
-            // Another transaction may have inserted a row that was absent.
-            let Some(value) = self.buffer.get(key, upto)?.or_else(|| row.value.clone().map(Some)) else {
+            if may_have_changed {
                 return Ok(None);
-            };
-            stored.extend(row.value.is_some().then_some(key));
-            values.push(value);
+            }
+            values.push(own.unwrap_or_else(|| answer.value.clone()));
+            answered.push((key, at));
         }
-        for key in &stored {
-            group.rows.get_mut(*key).into_iter().for_each(|row| row.is_used = true);
+        // If one key has a value, ON CONFLICT inserts nothing, and so does not use the absent ones.
+        let inserts = is_claim && values.iter().all(Option::is_none);
+        let mut absent = Vec::new();
+        for (key, at) in answered {
+            let since = groups[at].read_ts;
+            let Some(row) = groups[at].rows.get_mut(key) else { continue };
+            match row.answer.value {
+                Some(_) => {}
+                None if inserts => absent.push(key.clone()),
+                None => continue,
+            }
+            row.is_used = true;
+            match row.answer.is_locked {
+                true => self.guard_from_batch(key, since, read_ts),
+                // Below SERIALIZABLE no write depends on it.
+                false => self.track(Span::point(key.clone()), None),
+            }
         }
-        for key in stored {
-            self.guard_from_try(key, since, read_ts);
+        if !absent.is_empty() {
+            self.locks.claims.keep_last(absent, read_ts);
         }
-        self.rows_read += values.iter().flatten().count() as u64;
+        if is_claim {
+            base::sometimes!("an upsert of a routine found its keys claimed");
+        } else {
+            self.rows_read += values.iter().flatten().count() as u64;
+        }
         Ok(Some(values))
     }
 
-    /// A statement at `read_ts` depends on a key that a try has read at `since`.
-    fn guard_from_try(&mut self, key: &Key, since: Timestamp, read_ts: Timestamp) {
+    /// A statement at `read_ts` depends on a key that the batch has read at `since`.
+    fn guard_from_batch(&mut self, key: &Key, since: Timestamp, read_ts: Timestamp) {
         let span = Span::point(key.clone());
         if since == read_ts {
             self.track(span, Some(GuardKind::Unchanged));
         } else {
-            // The lock may have been lost between the try and this snapshot.
+            // The lock may have been lost between the batch and this snapshot.
             self.track(span.clone(), None);
             let is_lost = planted::on(Bug::LockAheadGuardsLate);
             let since = if is_lost { read_ts } else { since };
@@ -250,7 +269,7 @@ impl Transaction {
                 held_at = self.coordinator.clock.last();
                 self.holds.renew_from(ahead.holds_mark, held_at);
                 let keys: Vec<Key> = all(true).cloned().chain(unused).collect();
-                self.give_up_locks(keys, ahead.number).await;
+                self.free_number(keys, ahead.number).await;
             }
             for group in ahead.groups.iter().filter(|group| group.lock.purpose == LockPurpose::Claim) {
                 self.locks.claims.refund(group.rows.len() - group.used(false).count());

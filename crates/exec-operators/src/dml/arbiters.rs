@@ -3,6 +3,7 @@
 
 pub(crate) mod guessed;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::Key;
@@ -12,6 +13,7 @@ use datum::{Datum, Result};
 use exec_state::kv::TrySize;
 use proto::{LockOptions, LockPurpose};
 use sql::plan::{OnConflict, RowLock};
+use txn::{WantedLocks, WantedRows};
 
 use super::insert::{arbiter_keys, arbiter_of};
 use super::{RowWriter, claims, key_locks, unique};
@@ -31,9 +33,11 @@ pub(super) struct Arbiters {
 
 struct ArbiterKey {
     key: Key,
-    /// For an entry of a secondary index: its table, and the position in `layout.secondary`.
-    index: Option<(Arc<TableLayout>, usize)>,
+    index: EntryIndex,
 }
+
+/// For an entry of a secondary index: its table, and the position in `layout.secondary`.
+type EntryIndex = Option<(Arc<TableLayout>, usize)>;
 
 impl Arbiters {
     /// `None` if claims ahead would not pay. A row whose keys cannot be computed yet has none here.
@@ -77,15 +81,25 @@ impl Arbiters {
 
     /// The same locks as [`super::insert::conflicting_row`] takes for each of these rows.
     async fn claim(&self, first: usize, count: usize, cx: &mut Cx<'_>) -> Result<bool> {
-        let all: Vec<&ArbiterKey> = self.rows[first..first + count].iter().flatten().collect();
-        let keys: Vec<Key> = all.iter().map(|it| it.key.clone()).collect();
-        let lock = claim_options(self.lock, self.updates, all.iter().any(|it| it.index.is_some()), cx);
-        let row_of = |at: usize, value: &Bytes| {
-            let (layout, index) = all[at].index.as_ref()?;
-            claims::row_of_entry(layout, *index, &keys[at], value).ok()
-        };
-        cx.tx.claim_ahead(&keys, lock, &row_of, self.updates).await
+        let all = self.rows[first..first + count].iter().flatten();
+        let all: BTreeMap<Key, EntryIndex> = all.map(|it| (it.key.clone(), it.index.clone())).collect();
+        let wanted = wanted_claims(all, self.lock, self.updates, cx);
+        cx.tx.claim_ahead(&wanted).await
     }
+}
+
+/// The locks that ON CONFLICT takes for these keys, and for the rows of the index entries among them.
+fn wanted_claims(all: BTreeMap<Key, EntryIndex>, lock: RowLock, updates: bool, cx: &Cx<'_>) -> WantedLocks {
+    let keys = all.keys().cloned().collect();
+    let has_entries = all.values().any(Option::is_some);
+    let lock = claim_options(lock, updates, has_entries, cx);
+    let row_of = move |key: &Key, value: &Bytes| {
+        let (layout, index) = all.get(key)?.as_ref()?;
+        claims::row_of_entry(layout, *index, key, value).ok()
+    };
+    let purpose = if updates { LockPurpose::ClaimOrLock } else { LockPurpose::Await };
+    let rows = has_entries.then(|| WantedRows { lock: lock.with_purpose(purpose), row_of: Box::new(row_of) });
+    WantedLocks { lock, keys, rows }
 }
 
 /// The lock for the keys of ON CONFLICT. Below SERIALIZABLE, DO UPDATE locks only the row of an index entry.

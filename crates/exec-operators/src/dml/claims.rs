@@ -144,12 +144,12 @@ pub(super) async fn require_absent(
 /// Absent keys that were [claimed ahead](super::arbiters::guessed) need no check. A drawn one is seldom among them.
 fn use_guesses(layout: &TableLayout, keys: &[Key], sources: &[KeySource], cx: &mut Cx<'_>) -> Result<()> {
     let lock = options(RowLock::NoKeyUpdate, cx).with_purpose(LockPurpose::Claim);
-    if cx.tx.claimed_by_guess(keys, lock)?.is_some() {
+    if cx.tx.use_locks_ahead(keys, lock)?.is_some() {
         return Ok(());
     }
     let given = keys.iter().zip(sources).filter(|(_, source)| !source.is_drawn(layout));
     let given: Vec<Key> = given.map(|(key, _)| key.clone()).collect();
-    cx.tx.claimed_by_guess(&given, lock).map(drop)
+    cx.tx.use_locks_ahead(&given, lock).map(drop)
 }
 
 /// See [`txn::Transaction::announce`].

@@ -308,7 +308,7 @@ async fn find_conflict(
         if cx.tx.may_use_locks_ahead() && !super::unique::is_needed(table) {
             let updates = purpose == LockPurpose::ClaimOrLock;
             let options = claim_options(lock, updates, indexes.iter().any(Option::is_some), cx);
-            if let Some(found) = cx.tx.claimed_by_guess(&keys, options)? {
+            if let Some(found) = cx.tx.use_locks_ahead(&keys, options)? {
                 is_guessed = true;
                 break 'found found;
             }
@@ -346,7 +346,7 @@ async fn find_conflict(
             let key = claims::row_of_entry(&writer.layout, at, &keys[hit], value)?;
             let options = lock_options(lock, sql::plan::LockWaitPolicy::Block, cx);
             let row_key = std::slice::from_ref(&key);
-            let mut values = match cx.tx.claimed_by_guess(row_key, options.with_purpose(purpose))? {
+            let mut values = match cx.tx.use_locks_ahead(row_key, options.with_purpose(purpose))? {
                 Some(values) => values,
                 None if cx.tx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) => {
                     super::boxed(claims::find(&writer.layout, row_key, &[None], (purpose, lock), cx)).await?

@@ -1,5 +1,5 @@
 //! [`Postponed`]: checks of unique and foreign keys that wait, so that they go to another node together. The invariants
-//! W3 to W5 are in docs/internals/round-trips.md.
+//! W4 and W5 are in docs/internals/round-trips.md, and W3 is in lock-batches.md.
 //!
 //! A check may wait only within a [`CheckScope`], which no exception handler, savepoint or result lies inside of. So if
 //! it fails, all that has run since is undone, and its error takes the place of any later one.
@@ -12,7 +12,7 @@ use bytes::Bytes;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use proto::{BoxFuture, LockOptions, LockPurpose, LockStrength, LockWait};
-use txn::{CheckKind, KeyCheck, Savepoint, SnapshotRule};
+use txn::{CheckKind, KeyCheck, Savepoint, SnapshotRule, WantedLocks};
 
 use super::after_wait;
 use crate::error::is_retryable;
@@ -327,16 +327,10 @@ impl Tx {
     }
 
     /// See [`txn::Transaction::claim_ahead`].
-    pub async fn claim_ahead(
-        &mut self,
-        keys: &[Key],
-        lock: LockOptions,
-        row_of: txn::RowOf<'_>,
-        locks_rows: bool,
-    ) -> Result<bool> {
+    pub async fn claim_ahead(&mut self, wanted: &WantedLocks) -> Result<bool> {
         self.before_lock().await?;
         self.txn.begin_locking_check()?;
-        let claimed = self.txn.claim_ahead(keys, lock, row_of, locks_rows).await;
+        let claimed = self.txn.claim_ahead(wanted).await;
         self.txn.end_check();
         Ok(claimed?)
     }

@@ -131,23 +131,16 @@ impl Tx {
         if let Some(watched) = &mut self.reads.watched {
             watched.note_locks(keys, lock);
         }
+        self.use_locks_ahead(keys, lock)
+    }
+
+    /// Before a claim or a lock: its answer, if the keys were guessed.
+    #[inline]
+    pub fn use_locks_ahead(&mut self, keys: &[Key], lock: LockOptions) -> Result<Option<Vec<Option<Bytes>>>> {
         if !self.may_use_locks_ahead() {
             return Ok(None);
         }
         Ok(self.txn.use_locks_ahead(keys, lock)?)
-    }
-
-    /// Before a claim: its answer, if the keys were guessed.
-    #[inline]
-    pub fn claimed_by_guess(
-        &mut self,
-        keys: &[Key],
-        lock: LockOptions,
-    ) -> Result<Option<Vec<Option<Bytes>>>> {
-        if !self.may_use_locks_ahead() {
-            return Ok(None);
-        }
-        Ok(self.txn.use_claims_ahead(keys, lock)?)
     }
 
     /// A program may rely on the order of its locks: first a parent or a unique key, then the row that it changes.

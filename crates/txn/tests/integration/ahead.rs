@@ -198,7 +198,7 @@ async fn a_duplicate_that_was_not_locked_counts_only_while_the_snapshot_has_it()
         other.commit().await.unwrap();
         txn.begin_statement().unwrap();
         assert!(txn.want_duplicates() && txn.read_ahead().await);
-        assert_eq!(txn.use_claims_ahead(&[key("a")], claim).unwrap(), expected, "{deleted}");
+        assert_eq!(txn.use_locks_ahead(&[key("a")], claim).unwrap(), expected, "{deleted}");
     }
 }
 

@@ -4,22 +4,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use base::Key;
-use bytes::Bytes;
-use catalog::{RelationKind, TableDescriptor, TableLayout};
+use catalog::{RelationKind, TableDescriptor};
 use datum::Datum;
 use datum::volatility::Volatility;
-use proto::LockPurpose;
 use sql::plan::{OnConflict, Plan, PlanKind, Query, RowLock};
 use sql_eval::Expr;
-use txn::{WantedLocks, WantedRows};
+use txn::WantedLocks;
 
-use super::{ArbiterKey, claim_options, keys_of};
+use super::{ArbiterKey, keys_of, wanted_claims};
 use crate::Cx;
 use crate::dml::insert::arbiter_of;
-use crate::dml::{RowWriter, claims, key_locks, unique};
+use crate::dml::{RowWriter, key_locks, unique};
 
-/// An INSERT of one row that follows from its parameters. An upsert of several rows makes a try of its own.
+/// An INSERT of one row that follows from its parameters. An upsert of several rows has a batch of its own.
 pub(crate) struct RowInsert<'p> {
     table: &'p Arc<TableDescriptor>,
     /// Its row is `values`, passed through `select` and then through `row`.
@@ -66,27 +63,18 @@ impl<'p> RowInsert<'p> {
         cx: &mut Cx<'_>,
     ) -> Option<WantedLocks> {
         let writer = RowWriter::plain(self.table, cx.layout(self.table).ok()?);
-        let mut all: BTreeMap<Key, Option<(Arc<TableLayout>, usize)>> = BTreeMap::new();
+        let mut all = BTreeMap::new();
         for params in runs {
             cx.state.params = params;
             if all.len() < keys_max {
-                all.extend(self.keys(&writer, cx).into_iter().map(|it| (it.key, it.index)));
+                // Only ON CONFLICT needs the row of a duplicate.
+                let keys = self.keys(&writer, cx).into_iter();
+                all.extend(keys.map(|it| (it.key, it.index.filter(|_| self.conflict.is_some()))));
             }
         }
-        let keys: Vec<Key> = all.keys().cloned().collect();
-        let has_entries = self.conflict.is_some() && all.values().any(Option::is_some);
         let updates = matches!(self.conflict, Some(OnConflict::Update { .. }));
         let lock = self.conflict.map_or(RowLock::NoKeyUpdate, |it| key_locks::on_conflict(self.table, it));
-        let lock = claim_options(lock, updates, has_entries, cx);
-        let row_of = move |key: &Key, value: &Bytes| {
-            let (layout, index) = all.get(key)?.as_ref()?;
-            claims::row_of_entry(layout, *index, key, value).ok()
-        };
-        // Writers lock rows, and not their entries.
-        let purpose = if updates { LockPurpose::ClaimOrLock } else { LockPurpose::Await };
-        let rows =
-            has_entries.then(|| WantedRows { lock: lock.with_purpose(purpose), row_of: Box::new(row_of) });
-        (!keys.is_empty()).then_some(WantedLocks { lock, keys, rows })
+        (!all.is_empty()).then(|| wanted_claims(all, lock, updates, cx))
     }
 
     /// The keys of the row that are known. Those of an upsert count only together.
