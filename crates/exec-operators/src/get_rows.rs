@@ -8,6 +8,7 @@ use bytes::Bytes;
 use datum::Result;
 use datum::error::sqlstate;
 use exec_state::hot_rows::{AccessPath, GuardPlan, KEYS_MAX, ReadLocking};
+use exec_state::kv::{LockOutcome, Locking};
 use exec_state::planted::{self, Bug};
 use exec_state::remedies::{self, ReadRemedy};
 use proto::{LockOptions, LockStrength, LockWait};
@@ -64,16 +65,16 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
             .first()
             .and_then(|key| catalog::Marker::Gate.beside(key, &[]))
             .unwrap_or_else(|| path.gate());
-        match cx.tx.lock_unasked(gate, options(LockStrength::Update)).await {
+        match cx.tx.lock(std::slice::from_ref(&gate), options(LockStrength::Update), Locking::Unasked).await {
             Err(error) if is_lock_failure(&error) => {}
             Err(error) => return Err(error),
-            Ok(()) => node.counters.replays.gates.inc(),
+            Ok(_) => node.counters.replays.gates.inc(),
         }
     }
     cx.tx.reads.seen.note_guard(path, keys);
     let before = cx.tx.read_ts();
-    match cx.tx.lock_rows_unasked(keys, options(LockStrength::NoKeyUpdate)).await {
-        Ok(values) => {
+    match cx.tx.lock(keys, options(LockStrength::NoKeyUpdate), Locking::UnaskedRead).await {
+        Ok(LockOutcome { values, .. }) => {
             node.counters.replays.guards.inc();
             if cx.tx.read_ts() != before {
                 node.contention.hot_rows.renew(path, keys, node.env.clock().monotonic());

@@ -26,7 +26,7 @@ use txn::{OwnWrites, Read, RestartPoint, Savepoint, ScanOptions, ScanStream};
 pub(crate) use self::postponed::Postponed;
 pub use self::postponed::{CheckOrigin, CheckScope, Constraint, SuspendedScope, TrySize};
 pub use self::row_identity::{ChangedRow, ChangedRows, Move};
-pub use self::row_locks::{LockTrial, RowLocks};
+pub use self::row_locks::{LockOutcome, LockTrial, Locking, RowLocks};
 pub use self::snapshot::{SharedSnapshot, SnapshotNotes};
 pub use self::span_scan::SpanScan;
 pub use self::watched::{WatchedQueries, WatchedQuery};

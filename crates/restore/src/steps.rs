@@ -9,6 +9,7 @@ use catalog::{Descriptor, FIRST_USER_ID, ObjectName, Reservation, Snapshot, keys
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::error::from_txn;
+use exec_state::kv::Locking;
 use exec_state::node::Node;
 use exec_state::state::builds::ONLINE_INDEX_IDS;
 use exec_state::state::{ReadsAt, Tx};
@@ -238,7 +239,8 @@ async fn lock_names(tx: &mut Tx, draft: &Draft) -> Result<()> {
     }
     names.sort();
     names.dedup();
-    tx.lock(&names, LockOptions::new(LockStrength::Update, LockWait::Wait(VERSION_WAIT_MAX))).await
+    let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(VERSION_WAIT_MAX));
+    tx.lock(&names, lock, Locking::Plain).await.map(drop)
 }
 
 /// Locks the referenced tables as ADD FOREIGN KEY does, until the result is dropped.

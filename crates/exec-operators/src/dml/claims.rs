@@ -7,6 +7,7 @@ use bytes::Bytes;
 use catalog::TableLayout;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
+use exec_state::kv::Locking;
 use exec_state::state::StatementSession;
 use proto::{LockOptions, LockPurpose};
 use sql::plan::{LockWaitPolicy, RowLock};
@@ -163,7 +164,7 @@ pub(super) async fn wait_for_rivals(key: &Key, rivals: &[Key], cx: &mut Cx<'_>) 
     let lock = options(RowLock::Update, cx);
     if rivals.contains(key) {
         // The announcement could not take it.
-        cx.tx.lock(std::slice::from_ref(key), lock).await?;
+        cx.tx.lock(std::slice::from_ref(key), lock, Locking::Plain).await?;
     }
     cx.tx.wait_for_claims(rivals, lock).await?;
     // Under READ COMMITTED the next check reads the latest commits anyway.

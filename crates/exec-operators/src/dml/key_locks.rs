@@ -18,6 +18,7 @@ use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Result};
 use exec_state::key_columns::is_key_column;
+use exec_state::kv::Locking;
 use exec_state::table_locks::Mode;
 use proto::LockOptions;
 use sql::plan::{MergeAction, OnConflict, Pace, Plan, PlanKind, RowLock};
@@ -133,17 +134,17 @@ pub(super) async fn lock(table: &TableDescriptor, mut keys: Vec<Key>, cx: &mut C
     {
         // A mass change has no memory for row locks. Its table lock keeps new holders out, but there may be earlier ones.
         let trial = cx.tx.begin_lock_trial().await?;
-        let locked = cx.tx.strengthen_locks(&keys, lock).await;
+        let locked = cx.tx.lock(&keys, lock, Locking::Strengthen).await.map(drop);
         cx.tx.undo_lock_trial(trial).await;
         return locked;
     }
-    cx.tx.strengthen_locks(&keys, lock).await
+    cx.tx.lock(&keys, lock, Locking::Strengthen).await.map(drop)
 }
 
 /// Locks rows FOR UPDATE, unless that needs a wait.
 pub(crate) async fn try_lock(keys: &[Key], cx: &mut Cx<'_>) -> Result<bool> {
     let lock = claims::options(RowLock::Update, cx);
-    let is_locked = cx.tx.try_lock(keys, lock).await?;
+    let is_locked = !cx.tx.lock(keys, lock, Locking::Try).await?.is_refused;
     if is_locked {
         note_locked(keys.to_vec(), cx);
     }

@@ -51,37 +51,66 @@ pub struct LockTrial {
     claims: ClaimMark,
 }
 
+/// How [`Tx::lock`] gets its locks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Locking {
+    /// It waits as the options say.
+    Plain,
+    /// It is refused if it would have to wait, and may have locked some of the keys then.
+    Try,
+    /// For rows that the statement has read already. After a wait, its checks see what the holders have committed.
+    Strengthen,
+    /// No statement has asked for the locks. They are released if the transaction takes long, unless a statement
+    /// requests a lock meanwhile.
+    Unasked,
+    /// The same for keys that have rows. It also reads their newest versions.
+    UnaskedRead,
+}
+
+/// The answer of [`Tx::lock`].
+#[derive(Default)]
+pub struct LockOutcome {
+    /// Only for [`Locking::Try`].
+    pub is_refused: bool,
+    /// Only for [`Locking::UnaskedRead`]: the value of each key.
+    pub values: Vec<Option<Bytes>>,
+}
+
 impl Tx {
     /// Locks keys, whether or not they exist.
-    pub async fn lock(&mut self, keys: &[Key], lock: LockOptions) -> Result<()> {
+    pub async fn lock(&mut self, keys: &[Key], lock: LockOptions, locking: Locking) -> Result<LockOutcome> {
+        match locking {
+            Locking::Plain => {}
+            Locking::Try | Locking::Strengthen => {
+                self.keep_locks();
+                match self.txn.lock(keys, LockOptions { wait: LockWait::NoWait, ..lock }).await {
+                    Ok(()) => return Ok(LockOutcome::default()),
+                    Err(txn::Error::Locked { .. }) if locking == Locking::Strengthen => {}
+                    Err(txn::Error::Locked { .. }) => {
+                        return Ok(LockOutcome { is_refused: true, values: Vec::new() });
+                    }
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            Locking::Unasked | Locking::UnaskedRead => {
+                let values = match locking {
+                    Locking::UnaskedRead => self.txn.get_unboxed(keys, txn::GetOptions::locking(lock)).await,
+                    _ => self.txn.lock(keys, lock).await.map(|()| Vec::new()),
+                };
+                self.release_soon(keys);
+                return Ok(LockOutcome { is_refused: false, values: values? });
+            }
+        }
         self.before_lock().await?;
-        after_wait(self.txn.lock(keys, lock).await, Some(lock))
-    }
-
-    /// The same, unless that needs a wait. Then it returns `false`, and may have locked some of the keys.
-    pub async fn try_lock(&mut self, keys: &[Key], lock: LockOptions) -> Result<bool> {
-        self.keep_locks();
-        match self.txn.lock(keys, LockOptions { wait: LockWait::NoWait, ..lock }).await {
-            Ok(()) => Ok(true),
-            Err(txn::Error::Locked { .. }) => Ok(false),
-            Err(error) => Err(error.into()),
+        after_wait(self.txn.lock(keys, lock).await, Some(lock))?;
+        if locking == Locking::Strengthen && self.txn.rules().moves_snapshot() {
+            match self.txn.catch_up().await {
+                // After a conflict the snapshot stays, and the commit validates the read that has changed.
+                Ok(()) | Err(txn::Error::Conflict { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
         }
-    }
-
-    /// Locks rows that the statement has read already. After a wait, its checks see what the holders have committed.
-    pub async fn strengthen_locks(&mut self, keys: &[Key], lock: LockOptions) -> Result<()> {
-        if self.try_lock(keys, lock).await? {
-            return Ok(());
-        }
-        self.lock(keys, lock).await?;
-        if !self.txn.rules().moves_snapshot() {
-            return Ok(());
-        }
-        match self.txn.catch_up().await {
-            // An earlier read has changed. The snapshot stays, and the commit validates it.
-            Err(txn::Error::Conflict { .. }) => Ok(()),
-            moved => Ok(moved?),
-        }
+        Ok(LockOutcome::default())
     }
 
     /// Call [`Tx::keep_lock_trial`] or [`Tx::undo_lock_trial`] afterwards.
@@ -201,21 +230,6 @@ impl Tx {
         if let Some(unasked) = &self.row_locks.unasked {
             *unasked.lock() = None;
         }
-    }
-
-    /// Locks rows without being asked, and returns their newest versions. The locks are released if the transaction
-    /// takes long, unless a statement requests a lock meanwhile.
-    pub async fn lock_rows_unasked(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>> {
-        let got = self.txn.get_unboxed(keys, txn::GetOptions::locking(lock)).await;
-        self.release_soon(keys);
-        Ok(got?)
-    }
-
-    /// Locks a key in the same manner, whether or not it exists.
-    pub async fn lock_unasked(&mut self, key: Key, lock: LockOptions) -> Result<()> {
-        let locked = self.txn.lock(std::slice::from_ref(&key), lock).await;
-        self.release_soon(&[key]);
-        Ok(locked?)
     }
 
     fn release_soon(&mut self, keys: &[Key]) {

@@ -25,6 +25,7 @@ use txn::TxnOptions;
 use super::kept_catalog::KeptCatalog;
 use super::temporary_commits::is_confined;
 use super::{Dependence, SessionShared, StatementSession, Tx, transaction};
+use crate::kv::Locking;
 use crate::planted::{self, Bug};
 use crate::stored_catalog::{self, changed_concurrently};
 
@@ -499,7 +500,7 @@ impl Tx {
             }
             names.sort();
             names.dedup();
-            self.lock(&names, for_update(wait)).await?;
+            self.lock(&names, for_update(wait), Locking::Plain).await?;
             // The snapshot stays, because moving it would validate all rows that the statement has read.
             let Some(newest) = self.newer_catalog().await? else { return Ok(()) };
             let changes = self.own.base.changes_to(&newest);
@@ -529,7 +530,7 @@ impl Tx {
 
     /// Waits for the other transactions that change these descriptors. A replay does so before its DDL, so it wins.
     pub async fn queue_at(&mut self, contested: &[Key], wait: Duration) -> Result<()> {
-        self.lock(contested, for_update(wait)).await
+        self.lock(contested, for_update(wait), Locking::Plain).await.map(drop)
     }
 
     /// Before its DDL is committed: waits for others that commit DDL, and bases its changes on the newest catalog (C4).

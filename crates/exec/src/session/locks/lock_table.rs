@@ -10,6 +10,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_operators::scan::LOCK_WAIT_MAX;
 use exec_state::error::{from_txn, relation_not_obtained};
+use exec_state::kv::Locking;
 use exec_state::table_locks::{Fence, Mode, Wait, WeakLocks, with_descendants};
 use proto::{LockOptions, LockStrength, LockWait};
 use sql::Statement;
@@ -143,7 +144,8 @@ impl Session {
         };
         let (tx, _) = self.parts()?;
         for id in relations {
-            let locked = tx.lock(&[keys::descriptor(*id)], LockOptions::new(strength, wait)).await;
+            let locked =
+                tx.lock(&[keys::descriptor(*id)], LockOptions::new(strength, wait), Locking::Plain).await;
             let name = tx.catalog.table_by_id(*id).map_or("", |table| table.name.as_str());
             locked.map_err(|error| relation_not_obtained(error, name))?;
         }
