@@ -7,8 +7,7 @@ use datum::{Datum, Result};
 use sql::plan::{PartitionLookup, Plan};
 use sql_eval::join::ColumnFilter;
 
-use super::ahead::Scout;
-use super::dry_run::Tasks;
+use super::ahead::tasks::{Tasks, TasksAhead};
 use super::pipeline::is_large;
 use super::{BoxOperator, Cx, Next, Operator, build};
 
@@ -24,14 +23,21 @@ pub(super) struct Append<'p> {
     /// How many of them have begun.
     begun: usize,
     current: Option<BoxOperator<'p>>,
-    scout: Scout,
+    ahead: TasksAhead,
     /// Each input gets them.
     key_filters: Vec<ColumnFilter>,
 }
 
 impl<'p> Append<'p> {
     pub fn new(inputs: &'p [Plan], lookup: Option<&'p PartitionLookup>) -> Append<'p> {
-        Append { inputs, lookup, begun: 0, current: None, scout: Scout::default(), key_filters: Vec::new() }
+        Append {
+            inputs,
+            lookup,
+            begun: 0,
+            current: None,
+            ahead: TasksAhead::default(),
+            key_filters: Vec::new(),
+        }
     }
 }
 
@@ -69,8 +75,8 @@ impl Operator for Append<'_> {
                 let tasks = Tasks::Plans(self.inputs);
                 // A dry run knows no key filters, so it would read other pages.
                 let is_filtered = !self.key_filters.is_empty() && is_large(plan);
-                if self.inputs.len() > FEW_INPUTS.get() && !is_filtered && self.scout.is_needed(tasks, cx) {
-                    Box::pin(self.scout.prepare(tasks, self.begun, cx)).await?;
+                if self.inputs.len() > FEW_INPUTS.get() && !is_filtered && self.ahead.is_needed(tasks, cx) {
+                    Box::pin(self.ahead.read_ahead(tasks, self.begun, cx)).await?;
                 }
                 self.begun += 1;
                 let current = self.current.insert(build(plan));

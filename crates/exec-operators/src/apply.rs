@@ -1,6 +1,6 @@
 //! Subqueries: executed for each input row, with its columns in registers. Executed only once if they use no columns.
 //!
-//! Most run for [a batch of rows](super::subquery_batch) at once. If others read at other nodes, a [`Scout`] reads ahead.
+//! Most run for [a batch of rows](super::subquery_batch) at once. If others read at other nodes, [`TasksAhead`] reads ahead.
 
 use std::sync::Arc;
 
@@ -13,8 +13,8 @@ use sql::plan::{ApplyKind, Pace, Plan};
 use sql_eval::function::Comparison;
 use sql_eval::{EvalContext, Expr};
 
-use super::ahead::{Scout, is_limited};
-use super::dry_run::{Subquery, Tasks};
+use super::ahead::is_limited;
+use super::ahead::tasks::{Subquery, Tasks, TasksAhead};
 use super::held_error::HeldError;
 use super::subquery_batch::{Answers, Batches};
 use super::subquery_cache::members::Members;
@@ -40,7 +40,7 @@ pub(super) struct Apply<'p> {
     partners: Option<Partners<'p>>,
     /// Its own subquery if that is correlated, and those directly above it that need only its input.
     subqueries: Vec<Subquery<'p>>,
-    scout: Scout,
+    ahead: TasksAhead,
     batches: Batches<'p>,
     /// The rows of the subquery for some input rows, and for the current one.
     answers: Option<Arc<Answers>>,
@@ -80,7 +80,7 @@ impl<'p> Apply<'p> {
             members: None,
             partners: None,
             subqueries,
-            scout: Scout::default(),
+            ahead: TasksAhead::default(),
             batches: Batches::default(),
             answers: None,
             answer: None,
@@ -95,7 +95,7 @@ impl<'p> Apply<'p> {
         }
     }
 
-    /// Takes what a batch has computed for its subquery. In an attempt, other operators of the same node need it too.
+    /// Takes what a batch has computed for its subquery. In a dry run, other operators of the same node need it too.
     fn receive_answers(&mut self, cx: &mut Cx<'_>) {
         let (all, id) = (&mut cx.state.subqueries.answers, node_id(self.inner));
         let received = if cx.state.dry_run.is_some() { all.get(&id).cloned() } else { all.remove(&id) };
@@ -125,11 +125,11 @@ impl<'p> Apply<'p> {
         let tasks = Tasks::Rows(&self.subqueries, rows);
         let is_batched =
             self.answer.is_some() || (wants_batch && self.batches.count() == self.subqueries.len());
-        if self.scout.is_needed(tasks, cx) && !is_batched {
-            Box::pin(self.scout.prepare(tasks, *at, cx)).await?;
+        if self.ahead.is_needed(tasks, cx) && !is_batched {
+            Box::pin(self.ahead.read_ahead(tasks, *at, cx)).await?;
         }
         if wants_batch {
-            let count = self.scout.window.miss(rows.len() - at, cx.state.rows_wanted);
+            let count = self.ahead.window.miss(rows.len() - at, cx.state.rows_wanted);
             Box::pin(self.batches.run(rows, *at..at + count, cx)).await?;
             self.receive_answers(cx);
             self.find_answer(cx);
@@ -313,7 +313,7 @@ impl Operator for Apply<'_> {
                 }
                 if !self.bind.is_empty() && self.partners.is_none() {
                     // The reader may have enough rows before the next window is read.
-                    if self.scout.window.is_ending() && is_limited(cx) && !out.is_empty() {
+                    if self.ahead.window.is_ending() && is_limited(cx) && !out.is_empty() {
                         return Ok(Some(out));
                     }
                     let wants_batch = !self.find_answer(cx) && rows_max > 1 && self.may_begin_batch(cx);

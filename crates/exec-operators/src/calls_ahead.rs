@@ -1,11 +1,11 @@
 //! [`CallsAhead`]: reads ahead for the functions and triggers that run once for each row. One row shows their queries.
-//! Where a parameter has a value of that row, [dry runs](crate::dry_run) with the values of the next rows find the reads.
+//! Where a parameter has a value of that row, [dry runs](DryRuns) with the values of the next rows find the reads.
 //!
 //! ```text
 //!   row (7, 42)   its trigger runs  SELECT … WHERE item = $1  with 42   ──►  for (8, 13), (9, 5), …: with 13, with 5, …
 //! ```
 //! A wrong guess costs time, and changes no result: what is read ahead counts only when a statement uses it. Under READ
-//! COMMITTED the next calls share the snapshot of these reads (W8 in docs/internals/round-trips.md). Rows that they
+//! COMMITTED the next calls share the snapshot of these reads (W8 in docs/internals/read-ahead.md). Rows that they
 //! change by key are [locked ahead](locks). The [rounds of a loop](rounds) count as such calls.
 
 mod locks;
@@ -22,9 +22,10 @@ use sql_eval::Expr;
 use txn::SnapshotRule;
 
 pub use self::rounds::RoundsAhead;
-use super::ahead::{self, FIRST_WINDOW, ROUNDS_MAX};
+use super::ahead::dry_run::DryRuns;
+use super::ahead::tasks::{Task, read_for};
+use super::ahead::{self, BATCHES_MAX, FIRST_WINDOW};
 use super::dml::arbiters::guessed::RowInsert;
-use super::dry_run::Stage;
 use super::{BATCH_BYTES, BATCH_ROWS, Cx};
 
 base::threshold! {
@@ -63,7 +64,11 @@ struct Window {
 
 impl Window {
     fn stands(self, tx: &Tx) -> bool {
-        if self.has_locks { tx.txn.has_locks_ahead() } else { !self.shares || tx.txn.has_shared_snapshot() }
+        if self.has_locks {
+            tx.txn().has_locks_ahead()
+        } else {
+            !self.shares || tx.txn().has_shared_snapshot()
+        }
     }
 }
 
@@ -183,11 +188,12 @@ impl CallsAhead {
         }
         let all: Vec<Vec<Datum>> = {
             let rows = std::iter::once(row).chain(later.iter().copied().take(self.window_rows(cx)));
-            let mut stage = Stage::new(cx.state);
-            let dry = stage.enter(cx);
+            let mut dry_runs = DryRuns::dropped(cx.state);
+            let pass = dry_runs.pass(cx);
             let (mut all, mut bytes) = (Vec::new(), 0);
             for row in rows {
-                let values: Vec<Datum> = [dry.values(&arguments, row).as_slice(), row].concat();
+                let value = |expr: &&Expr| pass.cx.guess(|cx| expr.eval(row, &cx.eval())).unwrap_or_default();
+                let values: Vec<Datum> = arguments.iter().map(value).chain(row.iter().cloned()).collect();
                 bytes += values.iter().map(Datum::memory_size).sum::<usize>();
                 all.push(values);
                 // No account knows this memory.
@@ -210,7 +216,7 @@ impl CallsAhead {
         if later.is_empty() || shares && cx.state.is_fetched_in_parts {
             return;
         }
-        let caller = shares.then(|| cx.tx.txn.mark_statement());
+        let caller = shares.then(|| cx.tx.mark_statement());
         let (has_locks, has_answers) = prepare(&watched, (row, later), shares, cx).await;
         if has_locks || has_answers {
             self.window = Some(Window { first: self.rows, has_locks, shares });
@@ -218,10 +224,10 @@ impl CallsAhead {
             self.due = self.rows + later.len();
             cx.state.calls.has_worked_ahead = true;
         } else if shares {
-            cx.tx.txn.end_shared_snapshot();
+            cx.tx.end_shared_snapshot();
         }
         if let Some(caller) = caller {
-            cx.tx.txn.return_to(caller);
+            cx.tx.return_to_statement(caller);
         }
     }
 }
@@ -237,17 +243,20 @@ async fn prepare(
     if may_lock(watched, cx)
         && let Some(wanted) = locks::guess(watched, rows, cx)
     {
-        has_locks = (!shares || cx.tx.txn.begin_statement().is_ok()) && cx.tx.lock_ahead(wanted).await;
+        has_locks = (!shares || cx.tx.begin_inner_statement().is_ok()) && cx.tx.lock_ahead(wanted).await;
     }
     // A request for a lock would end the shared snapshot. That is taken after the locks, as their last holders require.
-    if shares && (!has_locks && !watched.locking.is_empty() || cx.tx.txn.share_snapshot().is_err()) {
+    if shares && (!has_locks && !watched.locking.is_empty() || cx.tx.share_snapshot().is_err()) {
         return (has_locks, false);
     }
-    if shares && has_locks && cx.tx.txn.want_duplicates() {
-        cx.tx.txn.read_ahead().await;
+    if shares && has_locks && cx.tx.want_duplicates() {
+        cx.tx.read_ahead().await;
     }
-    let runs: Vec<_> = watched.queries.iter().flat_map(|query| alike(query, rows.0, rows.1)).collect();
-    let has_answers = !runs.is_empty() && read_for(runs, cx).await;
+    let mut tasks = Vec::new();
+    for query in &watched.queries {
+        tasks.extend(alike(query, rows.0, rows.1).into_iter().map(|params| Task::Query(query, params)));
+    }
+    let has_answers = !tasks.is_empty() && read_for(tasks, 1, BATCHES_MAX.get(), cx).await;
     if has_answers {
         base::sometimes!("the queries of a routine were read ahead for several rows");
     }
@@ -274,7 +283,7 @@ fn computed_arguments(exprs: &[Expr]) -> Vec<&Expr> {
 }
 
 fn has_own_snapshots(watched: &WatchedQueries, cx: &Cx<'_>) -> bool {
-    cx.tx.txn.rules().snapshot == SnapshotRule::PerStatement
+    cx.tx.txn().rules().snapshot == SnapshotRule::PerStatement
         && watched.queries.iter().chain(&watched.locking).any(|query| query.read_ts != cx.tx.read_ts())
 }
 
@@ -284,17 +293,14 @@ fn may_lock(watched: &WatchedQueries, cx: &Cx<'_>) -> bool {
     has_keys && !watched.ends_locks && !cx.state.is_fetched_in_parts
 }
 
-/// A query with its parameters.
-type Run<'a> = (&'a WatchedQuery, Arc<[Datum]>);
-
-/// The runs that are to the later rows what this one is to its row.
-fn alike<'a>(query: &'a WatchedQuery, row: &[Datum], later: &[&[Datum]]) -> Vec<Run<'a>> {
+/// The parameters that are to the later rows what those of this query are to its row.
+fn alike(query: &WatchedQuery, row: &[Datum], later: &[&[Datum]]) -> Vec<Arc<[Datum]>> {
     // For each parameter, the columns that have its value. One that no column has is taken for a constant.
     let columns_with = |value: &Datum| (0..row.len()).filter(|at| row[*at] == *value).collect();
     let sources: Vec<Vec<usize>> = query.params.iter().map(columns_with).collect();
     let guesses = sources.iter().map(Vec::len).max().unwrap_or(0).min(GUESSES_MAX.get());
     // The one run that all rows repeat.
-    let mut runs = vec![(query, query.params.clone()); usize::from(guesses == 0)];
+    let mut runs = vec![query.params.clone(); usize::from(guesses == 0)];
     for (guess, other) in (0..guesses).flat_map(|guess| later.iter().map(move |other| (guess, other))) {
         let guessed = |(value, columns): (&Datum, &Vec<usize>)| {
             let guessed =
@@ -302,26 +308,7 @@ fn alike<'a>(query: &'a WatchedQuery, row: &[Datum], later: &[&[Datum]]) -> Vec<
             let has_type = std::mem::discriminant(guessed) == std::mem::discriminant(value);
             if has_type { guessed.clone() } else { Datum::Null }
         };
-        runs.push((query, query.params.iter().zip(&sources).map(guessed).collect()));
+        runs.push(query.params.iter().zip(&sources).map(guessed).collect());
     }
     runs
-}
-
-/// Returns whether a read has got an answer.
-async fn read_for(mut runs: Vec<Run<'_>>, cx: &mut Cx<'_>) -> bool {
-    let (mut stage, mut has_answers) = (Stage::new(cx.state), false);
-    for _ in 0..ROUNDS_MAX.get() {
-        let (mut dry, mut lacking) = (stage.enter(cx), Vec::new());
-        for (query, params) in runs {
-            if dry.can_want_more() && dry.want_query(query, &params).await {
-                lacking.push((query, params));
-            }
-        }
-        drop(dry);
-        if lacking.is_empty() || !cx.tx.txn.read_ahead().await {
-            break;
-        }
-        (runs, has_answers) = (lacking, true);
-    }
-    has_answers
 }

@@ -15,7 +15,7 @@ use sql::plan::{ApplyKind, Plan, PlanKind};
 use sql_eval::EvalContext;
 use sql_eval::join::ColumnFilter;
 
-use super::dry_run::{self, DryRun, STEP_WORK};
+use super::ahead::dry_run::{self, DryRun, STEP_WORK};
 use super::pipeline::Offer;
 use super::{BoxOperator, Calls, Next, Operator, TxHandle};
 

@@ -10,7 +10,8 @@ use exec_state::error::out_of_memory;
 use parking_lot::Mutex;
 use sql::plan::{ApplyKind, Cte, Pace, Plan, PlanKind, Query};
 
-use super::{BATCH_ROWS, BoxOperator, Cx, Deep, Next, Operator, batch_bytes, build, dry_run};
+use super::ahead::dry_run;
+use super::{BATCH_ROWS, BoxOperator, Cx, Deep, Next, Operator, batch_bytes, build};
 
 /// Makes the WITH queries of a statement ready to be read, and runs those that write.
 pub(super) async fn begin(query: &Query, cx: &mut Cx<'_>) -> Result<()> {

@@ -14,7 +14,8 @@ use exec_state::remedies::{self, ReadRemedy};
 use proto::{LockOptions, LockStrength, LockWait};
 use txn::Read;
 
-use super::{Cx, dry_run};
+use super::Cx;
+use super::ahead::dry_run;
 
 /// How long to wait for a lock that no statement requested.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -37,7 +38,7 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
     let may_queue = keys.len() == 1 && !is_one_of_many && !planted::on(Bug::TakeNoTurns);
     let writes_back = || may_queue && node.contention.rmw_prediction.writes_back(path);
     let read_locking = cx.session().read_locking;
-    if cx.state.dry_run.as_ref().is_some_and(|run| !run.is_attempt()) {
+    if cx.state.dry_run.as_ref().is_some_and(|run| !run.is_counted) {
         // The real run would ask for its place in the queue, whatever is in memory.
         let queues = remedies::for_read(read_locking, GuardPlan::default, writes_back) == ReadRemedy::Queue;
         return if queues { Err(dry_run::stopped()) } else { cx.tx.get(keys, Read::Query).await };

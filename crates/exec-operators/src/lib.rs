@@ -22,7 +22,6 @@ mod context;
 mod cte;
 mod distinct;
 pub mod dml;
-mod dry_run;
 mod exactly_once;
 pub mod explain;
 mod filter;
@@ -206,7 +205,7 @@ fn build_node<'p>(plan: &'p Plan, top: &'p Plan) -> BoxOperator<'p> {
             Box::new(lookup_join::LookupJoin::new(plan, (left, top), lookup))
         }
         PlanKind::Apply { input, inner, kind, bind } => {
-            let own = dry_run::Subquery { plan: inner, kind, bind, pace: plan.pace };
+            let own = ahead::tasks::Subquery { plan: inner, kind, bind, pace: plan.pace };
             Box::new(apply::Apply::new(plan, (input, top), own))
         }
         PlanKind::Append(inputs) => Box::new(append::Append::new(inputs, plan.partition_key.as_deref())),

@@ -152,12 +152,12 @@ impl Open {
     pub fn want(&self, plan: &Scan, key: &[Datum], cx: &mut Cx<'_>) -> bool {
         match &self.source {
             Source::Points { fetcher, .. } => {
-                row_key(&self.layout, fetcher, key).is_ok_and(|key| cx.tx.txn.want_row(&key))
+                row_key(&self.layout, fetcher, key).is_ok_and(|key| cx.tx.want_row(&key))
             }
             Source::Index { options, .. } => {
                 let spans =
                     self.layout.row_layout(plan.index).and_then(|index| spans_of(index, key, options));
-                want_scans(&spans.unwrap_or_default(), options, cx)
+                cx.tx.want_scans(&spans.unwrap_or_default(), options)
             }
         }
     }
@@ -166,7 +166,7 @@ impl Open {
     pub fn peek(&self, key: &[Datum], cx: &mut Cx<'_>) -> Option<Batch> {
         let Source::Points { fetcher, .. } = &self.source else { return None };
         let key = row_key(&self.layout, fetcher, key).ok()?;
-        let value = cx.tx.txn.peek_row(&key)?;
+        let value = cx.tx.peek_row(&key)?;
         fetcher.decode(&[key], &[value]).ok().filter(|rows| !rows.is_empty())
     }
 
@@ -218,15 +218,15 @@ impl Open {
             let index = self.layout.row_layout(plan.index)?;
             let spans = spans_of(index, key, options)?;
             cx.require_home_spans(&plan.table, &spans, Access::Read)?;
-            if !later.is_empty() && want_scans(&spans, options, cx) {
+            if !later.is_empty() && cx.tx.want_scans(&spans, options) {
                 let count = self.window.miss(later.len() + 1, cx.state.rows_wanted);
                 for key in later[..count - 1].iter().flatten() {
                     if !self.found.contains_key(key) {
-                        want_scans(&spans_of(index, key, options).unwrap_or_default(), options, cx);
+                        cx.tx.want_scans(&spans_of(index, key, options).unwrap_or_default(), options);
                     }
                 }
                 cx.state.reads_in_batches = true;
-                cx.tx.txn.read_ahead().await;
+                cx.tx.read_ahead().await;
             }
             scan.restart(spans, *limit, limit.unwrap_or(0));
         }
@@ -257,15 +257,6 @@ fn spans_of(index: &RowLayout, key: &[Datum], options: &ScanOptions) -> Result<V
     Ok(spans)
 }
 
-/// Adds the first pages of these spans to the next read ahead. Returns whether any is not in memory.
-fn want_scans(spans: &[Span], options: &ScanOptions, cx: &mut Cx<'_>) -> bool {
-    let mut is_wanted = false;
-    for span in spans {
-        is_wanted |= cx.tx.txn.want_scan(span, options);
-    }
-    is_wanted
-}
-
 impl LookupJoin<'_> {
     /// The next batch of left rows.
     async fn read_left(&mut self, open: &mut Open, cx: &mut Cx<'_>) -> Result<Option<Current>> {
@@ -278,7 +269,7 @@ impl LookupJoin<'_> {
         if !std::ptr::eq(self.plan, self.top) && allows_dry_runs(cx) {
             let (own, rows) = (Own { plan: self.plan, open, keys: &keys }, &batch);
             if lookups_ahead::want(own, self.top, rows, cx) {
-                cx.tx.txn.read_ahead().await;
+                cx.tx.read_ahead().await;
             }
         }
         Ok(Some(Current { batch, keys, at: 0, matched: false, end: 0 }))

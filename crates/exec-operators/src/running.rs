@@ -156,8 +156,8 @@ impl Running {
             cx.state.triggers.written = Some(Default::default());
             cx.state.triggers.with_gives_way = crate::dml::changed::gives_way(&query);
         }
-        if let Some(sources) = ahead::far_sources(&query, cx) {
-            Box::pin(ahead::begin_together(sources, cx)).await;
+        if let Some(reading) = ahead::tasks::begin_together(&query, cx) {
+            reading.await;
         }
         if !query.ctes.is_empty() {
             Box::pin(super::cte::begin(&query, cx)).await?;

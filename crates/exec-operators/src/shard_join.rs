@@ -17,8 +17,8 @@ use sql_eval::grouping::Grouping;
 use sql_eval::join::ColumnFilter;
 use sql_eval::program::{ColocatedJoin, JoinCounts, Output};
 
+use super::ahead::dry_run::stopped;
 use super::ahead::is_limited;
-use super::dry_run::stopped;
 use super::pipeline::Offer;
 use super::pipeline::colocated::{Answer, ColocatedPlan, GroupBy};
 use super::pipeline::colocation::Colocation;

@@ -60,20 +60,6 @@ pub(super) fn is_read(key: &Key, cx: &Cx<'_>) -> bool {
     })
 }
 
-/// If the first page of `span` is not in memory, reads ahead for it and for the `later` spans.
-async fn read_ahead(span: &Span, later: &[Span], options: &ScanOptions, cx: &mut Cx<'_>) {
-    if later.is_empty() || !cx.tx.txn.want_scan(span, options) {
-        return;
-    }
-    for span in later {
-        if !cx.tx.txn.can_want_more() {
-            break;
-        }
-        cx.tx.txn.want_scan(span, options);
-    }
-    cx.tx.txn.read_ahead().await;
-}
-
 /// A locking scan needs a request for each span. So one batch first finds the spans at other nodes that have no row to
 /// lock. If `span` is one of them, it now counts as read, and this returns how many rows were examined.
 pub(super) async fn pass_if_empty(
@@ -84,10 +70,7 @@ pub(super) async fn pass_if_empty(
 ) -> Option<u64> {
     let first_row = ScanOptions { lock: None, row_limit: 0, first_rows: 1, ..options.clone() };
     if cx.tx.is_far(&span.start, &span.end) {
-        read_ahead(span, later, &first_row, cx).await;
+        cx.tx.read_first_pages(span, later, &first_row).await;
     }
-    let examined = cx.tx.txn.pass_if_empty(span, &first_row)?;
-    cx.tx.usage.scan(span);
-    cx.tx.usage.read(&span.start, examined);
-    Some(examined)
+    cx.tx.pass_if_empty(span, &first_row)
 }

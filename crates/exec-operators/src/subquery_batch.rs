@@ -1,4 +1,4 @@
-//! Correlated subqueries for many outer rows at once (RA7 in docs/internals/round-trips.md).
+//! Correlated subqueries for many outer rows at once (RA7 in docs/internals/read-ahead.md).
 //!
 //! ```text
 //!   outer rows ─► scan posts ─► subquery: scan comments ─► json_agg ─► json_agg ─► answers ─► Apply
@@ -6,13 +6,13 @@
 //!                  batch 1                  batch 2
 //! ```
 //! A subquery is cut into [stages](stages) before each node that reads. A stage runs for all outer rows before the next
-//! one begins. Each run is an *attempt*: it uses the ordinary operators, but reads only what is in the transaction's
-//! memory. The reads that the attempts of all stages lack go out as one batch, and then these attempts are repeated.
+//! one begins. Each run is a [counted dry run](DryRuns::counted). The reads that the runs of all stages lack go out as
+//! one batch, and then these runs are repeated.
 //!
-//! An attempt waits for nothing, and its errors are dropped. If it fails for another reason than a missing read, its outer
-//! row gets no answer. The Apply then runs the subquery in the ordinary way, if it ever reaches that row.
+//! If a run fails for another reason than a missing read, its outer row gets no answer. The Apply then runs the subquery
+//! in the ordinary way, if it ever reaches that row.
 
-mod attempt;
+mod list;
 mod run;
 mod stages;
 
@@ -24,11 +24,11 @@ use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 use sql::plan::Pace;
 
-use self::attempt::Attempts;
-pub(crate) use self::attempt::Feed;
-use self::run::Run;
+pub(crate) use self::list::Feed;
+use self::run::{Run, advance_all};
+use super::ahead::dry_run::DryRuns;
 use super::ahead::reads_plainly;
-use super::dry_run::{DryRun, Subquery};
+use super::ahead::tasks::Subquery;
 use super::spill::put_row;
 use super::{Cx, subquery_cache};
 
@@ -43,7 +43,7 @@ pub(crate) struct Answers {
     outer_registers: Vec<u32>,
     /// The position of each [`key`].
     positions: HashMap<Vec<u8>, usize>,
-    /// `None` if an attempt has failed. It ends early if the rows were too large.
+    /// `None` if a dry run has failed. It ends early if the rows were too large.
     rows: Vec<Option<Arc<Batch>>>,
     _memory: Reservation,
 }
@@ -72,8 +72,7 @@ fn key(values: &[Datum]) -> Option<Vec<u8>> {
 pub(super) struct Batches<'p> {
     /// Made on first use. Empty if its own subquery does not fit, or has failed too often.
     runs: Option<Vec<Run<'p>>>,
-    /// The state of attempts, between them.
-    state: Option<Box<DryRun>>,
+    dry_runs: Option<DryRuns>,
 }
 
 impl<'p> Batches<'p> {
@@ -109,22 +108,19 @@ impl<'p> Batches<'p> {
             run.reset();
             window.clone().for_each(|at| run.add(rows.row(at), at, cx));
         }
-        let mut may_read = true;
-        loop {
-            let mut attempts = Attempts::begin(&mut self.state, cx);
-            let mut is_done = true;
-            for run in runs.iter_mut() {
-                is_done &= run.advance(may_read, &mut attempts.cx).await?;
-            }
-            drop(attempts);
-            if is_done {
-                break;
-            }
-            may_read = cx.tx.txn.read_ahead().await;
+        let dry_runs = self.dry_runs.get_or_insert_with(DryRuns::counted);
+        // Each stage limits its own batches.
+        let mut passes = dry_runs.passes(usize::MAX);
+        let mut is_done = false;
+        while !is_done && let Some(mut pass) = passes.next(cx).await {
+            is_done = advance_all(runs, true, &mut pass.cx).await?;
         }
-        cx.tx.txn.forget_wanted();
+        if !is_done {
+            advance_all(runs, false, &mut dry_runs.pass(cx).cx).await?;
+        }
+        cx.tx.forget_wanted();
         runs.iter_mut().for_each(|run| run.publish(cx));
-        if runs[0].is_hopeless() || self.state.as_ref().is_some_and(|state| state.is_hopeless()) {
+        if runs[0].is_hopeless() || dry_runs.are_hopeless() {
             runs.clear();
         }
         Ok(())

@@ -1,5 +1,5 @@
 //! Reads ahead: many gets and scans go out together, and their answers wait in the [`Memory`]
-//! until an ordinary read uses them (RA3 to RA5 in docs/internals/round-trips.md).
+//! until an ordinary read uses them (RA3 to RA5 in docs/internals/read-ahead.md).
 //!
 //! ```text
 //!   want_row, want_scan ──┐
@@ -58,10 +58,18 @@ struct Group {
 /// The state of a transaction in a dry run.
 #[derive(Clone, Copy)]
 pub(crate) struct DryRun {
+    kind: DryRunKind,
     rows_read: u64,
     misses: u32,
-    /// See [`Transaction::begin_attempts`].
-    is_attempt: bool,
+}
+
+/// What becomes of the reads of a dry run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DryRunKind {
+    /// They do not enter the read set, so the caller must drop all that it computes (RA5).
+    Dropped,
+    /// They count like ordinary ones, so the caller may use what it computes (RA7).
+    Counted,
 }
 
 /// The error of a read that a dry run cannot answer. Nobody shows it.
@@ -155,6 +163,26 @@ impl Transaction {
     pub fn want_scan(&mut self, span: &Span, options: &ScanOptions) -> bool {
         let page = self.first_page(span, options);
         options.lock.is_none() && !span.is_empty() && self.want_page(&page)
+    }
+
+    /// [`Transaction::want_scan`] for each of these spans. Returns whether any is wanted.
+    pub fn want_scans(&mut self, spans: &[Span], options: &ScanOptions) -> bool {
+        let mut is_wanted = false;
+        for span in spans {
+            is_wanted |= self.want_scan(span, options);
+            if is_wanted && !self.can_want_more() {
+                break;
+            }
+        }
+        is_wanted
+    }
+
+    /// If the first page of `span` is not in memory, reads it together with those of the `later` spans.
+    pub async fn read_first_pages(&mut self, span: &Span, later: &[Span], options: &ScanOptions) {
+        if !later.is_empty() && self.want_scan(span, options) {
+            self.want_scans(later, options);
+            self.read_ahead().await;
+        }
     }
 
     pub(crate) fn want_page(&mut self, page: &PageRead) -> bool {
@@ -289,33 +317,29 @@ impl Transaction {
         Some(arrived)
     }
 
-    /// Until [`Transaction::end_dry_run`], reads are answered from own writes and from memory, and do not count. One that
-    /// would need a request is wanted instead, and fails (RA5). The caller must neither write nor lock meanwhile, and
-    /// must drop all that it computes.
-    pub fn begin_dry_run(&mut self) {
-        self.ahead.dry_run = Some(DryRun { rows_read: self.rows_read, misses: 0, is_attempt: false });
+    /// Until [`Transaction::end_dry_run`], reads are answered from own writes and from memory. One that would need a
+    /// request is wanted instead, and fails. The caller must neither write nor lock meanwhile.
+    pub fn begin_dry_run(&mut self, kind: DryRunKind) {
+        self.ahead.dry_run = Some(DryRun { kind, rows_read: self.rows_read, misses: 0 });
     }
 
-    /// A dry run whose reads count like ordinary ones, so that the caller may use what it computes (RA7).
-    pub fn begin_attempts(&mut self) {
-        self.ahead.dry_run = Some(DryRun { rows_read: self.rows_read, misses: 0, is_attempt: true });
-    }
-
-    /// Sets [`Transaction::rows_read`] back, after an attempt that will be repeated.
+    /// Sets [`Transaction::rows_read`] back, after a counted dry run that will be repeated.
     pub fn reset_rows_read(&mut self, rows_read: u64) {
         self.rows_read = rows_read;
     }
 
     /// Reads send requests again.
     pub fn end_dry_run(&mut self) {
-        if let Some(run) = self.ahead.dry_run.take().filter(|run| !run.is_attempt) {
+        if let Some(run) = self.ahead.dry_run.take().filter(|run| run.kind == DryRunKind::Dropped) {
             self.rows_read = run.rows_read;
         }
     }
 
     /// Whether nothing will depend on the reads that are made now.
     pub(crate) fn drops_reads(&self) -> bool {
-        self.ahead.dry_run.is_some_and(|run| !run.is_attempt || planted::on(Bug::AttemptNotRead))
+        self.ahead
+            .dry_run
+            .is_some_and(|run| run.kind == DryRunKind::Dropped || planted::on(Bug::AttemptNotRead))
     }
 
     pub(crate) fn is_dry_run(&self) -> bool {

@@ -70,6 +70,7 @@ mod update;
 mod view;
 mod wide_rows;
 
+pub use ahead::DryRunKind;
 pub use buffer::{OwnWrites, Savepoint, WriteBuffer};
 pub use claim::{ClaimMark, RowOf};
 pub use clock_wait::KnownRuns;

@@ -33,7 +33,7 @@ base::planted_bugs! {
     MemorySurvivesRefresh,
     /// Against RA2: values from memory do not go into the read set.
     MemoryNotRead,
-    /// Against RA7: the reads of an attempt do not go into the read set.
+    /// Against RA7: the reads of a counted dry run do not go into the read set.
     AttemptNotRead,
     /// Against W8: the statements of routines go on with a shared snapshot after a lock.
     SharedSnapshotOutlivesLock,

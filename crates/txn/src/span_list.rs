@@ -73,11 +73,8 @@ impl Transaction {
 
     /// Call it before a scan of the first of these spans, when so many before it were `finished` with one page each.
     pub async fn read_spans_ahead(&mut self, spans: &[Span], finished: usize, options: &ScanOptions) {
-        if finished > 0 && spans.len() > 1 && self.want_scan(&spans[0], options) {
-            for span in spans.iter().take(finished * AHEAD_FACTOR).skip(1) {
-                self.want_scan(span, options);
-            }
-            self.read_ahead().await;
+        if let [span, later @ ..] = &spans[..spans.len().min(finished * AHEAD_FACTOR)] {
+            self.read_first_pages(span, later, options).await;
         }
     }
 }

@@ -28,7 +28,8 @@ impl RoundsAhead {
             return None;
         }
         // A short loop leaves its queries to an outer statement or loop, whose window is larger.
-        let is_inner = tx.reads.watched.is_some() || tx.txn.has_locks_ahead() || tx.txn.has_shared_snapshot();
+        let is_inner =
+            tx.reads.watched.is_some() || tx.txn().has_locks_ahead() || tx.txn().has_shared_snapshot();
         let due = if is_inner { QUERIES_MAX.get() } else { 0 };
         Some(Box::new(RoundsAhead {
             calls: CallsAhead { due, rows_max: Some(FIRST_ROUNDS.get()), ..CallsAhead::default() },
@@ -50,7 +51,7 @@ impl RoundsAhead {
     /// After such a round: for how many later ones to call [`RoundsAhead::read_ahead`], if at all.
     pub async fn rounds_wanted(&mut self, tx: &mut Tx) -> Option<usize> {
         if !self.calls.is_watching() {
-            tx.txn.end_locks_ahead().await;
+            tx.end_locks_ahead().await;
             return None;
         }
         if tx.reads.watched.as_ref().is_some_and(|watched| !watched.is_empty()) {
@@ -77,9 +78,9 @@ impl RoundsAhead {
         self.calls.end_watch(tx);
         if self.has_worked_ahead {
             tx.reads.has_guessed_keys = self.had_guessed_keys;
-            tx.txn.end_shared_snapshot();
+            tx.end_shared_snapshot();
             if !has_failed {
-                tx.txn.end_locks_ahead().await;
+                tx.end_locks_ahead().await;
             }
         }
     }

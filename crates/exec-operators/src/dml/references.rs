@@ -129,7 +129,7 @@ impl Reference {
 
 /// Whether [`prepare`] or [`search_ahead`] may save requests for so many removed keys.
 pub(crate) fn may_go_together(keys: usize, cx: &Cx<'_>) -> bool {
-    cx.tx.may_batch_far_reads() || (keys >= NEAR_MIN.get() && cx.tx.txn.rules().checks_latest)
+    cx.tx.may_batch_far_reads() || (keys >= NEAR_MIN.get() && cx.tx.txn().rules().checks_latest)
 }
 
 /// Before the actions for these keys. Returns whether it has locked their [entries](Reference::secondary_entry).
@@ -143,7 +143,7 @@ pub(super) async fn prepare(gone: &[RemovedKey], cx: &mut Cx<'_>) -> Result<bool
     if locks {
         claims::lock_removed_targets(entries, cx).await?;
     }
-    if cx.tx.txn.rules().checks_latest {
+    if cx.tx.txn().rules().checks_latest {
         // These have a batch of their own, after all actions.
         all.retain(|reference| reference.action() != ReferentialAction::NoAction);
     }
@@ -160,7 +160,7 @@ pub(crate) async fn search_ahead(references: &[Reference], are_locked: bool, cx:
     if references.len() < 2 {
         return Ok(());
     }
-    if !cx.tx.txn.rules().checks_latest {
+    if !cx.tx.txn().rules().checks_latest {
         read_ahead(references, cx).await;
         return Ok(());
     }
@@ -169,7 +169,7 @@ pub(crate) async fn search_ahead(references: &[Reference], are_locked: bool, cx:
         let mut own = cx.guess(|cx| reference.scans(cx)).unwrap_or_default();
         own.retain(|scan| {
             scan.is_exact
-                && !cx.tx.txn.has_writes_in(&scan.span)
+                && !cx.tx.txn().has_writes_in(&scan.span)
                 && !cx.state.triggers.searched.has(&scan.span)
         });
         searched.extend((!own.is_empty()).then_some(reference));
@@ -177,7 +177,7 @@ pub(crate) async fn search_ahead(references: &[Reference], are_locked: bool, cx:
     }
     let is_far = |(scan, _): &(ReferenceScan, RowLock)| cx.tx.is_far(&scan.span.start, &scan.span.end);
     let pays = scans.len() >= NEAR_MIN.get() || (scans.len() > 1 && scans.iter().any(is_far));
-    if !pays || cx.tx.txn.locked_rows() > LOCKED_ROWS_MAX.get() {
+    if !pays || cx.tx.txn().locked_rows() > LOCKED_ROWS_MAX.get() {
         return Ok(());
     }
     let entries = if are_locked { Vec::new() } else { entries_of(searched.into_iter(), cx)? };
@@ -195,12 +195,12 @@ async fn read_ahead(references: &[Reference], cx: &mut Cx<'_>) {
         }
     }
     if is_wanted {
-        cx.tx.txn.read_ahead().await;
+        cx.tx.read_ahead().await;
     }
 }
 
 fn want(scan: &ReferenceScan, cx: &mut Cx<'_>) -> bool {
-    cx.tx.is_far(&scan.span.start, &scan.span.end) && cx.tx.txn.want_scan(&scan.span, &scan.options)
+    cx.tx.is_far(&scan.span.start, &scan.span.end) && cx.tx.want_scan(&scan.span, &scan.options)
 }
 
 /// Whether it is certain that no row references one of these keys. If not, each one needs its own check.
@@ -222,12 +222,12 @@ pub(super) async fn are_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) 
     if !is_far || cx.tx.get(&entries, Read::ConstraintCheck).await?.iter().any(Option::is_some) {
         return Ok(false);
     }
-    let mark = cx.tx.txn.guard_mark();
-    cx.tx.txn.begin_check()?;
+    let mark = cx.tx.txn().guard_mark();
+    cx.tx.begin_check()?;
     let are_empty = scan_together(&all, cx).await;
-    cx.tx.txn.end_check();
+    cx.tx.end_check();
     if !are_empty? {
-        cx.tx.txn.forget_guards(mark);
+        cx.tx.forget_guards(mark);
         return Ok(false);
     }
     indexes.into_iter().for_each(|index| cx.counters().looked_up(index, 1, 0));
@@ -240,7 +240,7 @@ async fn scan_together(scans: &[ReferenceScan], cx: &mut Cx<'_>) -> Result<bool>
     for scan in scans {
         want(scan, cx);
     }
-    cx.tx.txn.read_ahead().await;
+    cx.tx.read_ahead().await;
     for scan in scans {
         let mut stream = cx.tx.scan(scan.span.clone(), scan.options.clone());
         while let Some(page) = cx.tx.next_page(&mut stream).await? {

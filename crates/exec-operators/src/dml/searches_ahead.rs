@@ -47,8 +47,8 @@ impl Searched {
 /// The result of a search that was made ahead, unless the transaction has changed it since.
 pub(super) fn take(span: &Span, lock: RowLock, cx: &mut Cx<'_>) -> Option<Found> {
     let found = cx.state.triggers.searched.0.remove(span)?;
-    let is_changed = cx.tx.txn.has_writes_in(span)
-        || found.keys.iter().any(|key| !matches!(cx.tx.txn.own_write(key), Ok(None)));
+    let is_changed = cx.tx.txn().has_writes_in(span)
+        || found.keys.iter().any(|key| !matches!(cx.tx.txn().own_write(key), Ok(None)));
     let holds = !is_changed || planted::on(Bug::SearchAheadIgnoresWrites);
     (holds && (found.keys.is_empty() || found.lock == lock)).then_some(found)
 }
@@ -75,10 +75,10 @@ async fn search_and_lock(
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<(Span, Found)>>> {
     if !planted::on(Bug::SearchAheadInOldSnapshot) {
-        cx.tx.txn.begin_check()?;
+        cx.tx.begin_check()?;
     }
     let all = find_keys(scans, cx).await;
-    cx.tx.txn.end_check();
+    cx.tx.end_check();
     let mut all = all?;
     for lock in [RowLock::Update, RowLock::NoKeyUpdate] {
         let of_lock = all.iter().filter(|(_, found)| found.lock == lock);
@@ -95,16 +95,16 @@ async fn search_and_lock(
 /// The searches that one batch answers whole. A check that finds a row is left to wait for it alone.
 async fn find_keys(scans: &[(ReferenceScan, RowLock)], cx: &mut Cx<'_>) -> Result<Vec<(Span, Found)>> {
     for (scan, _) in scans {
-        cx.tx.txn.want_scan(&scan.span, &scan.options);
+        cx.tx.want_scan(&scan.span, &scan.options);
     }
-    cx.tx.txn.read_ahead().await;
+    cx.tx.read_ahead().await;
     let (mut all, mut rows) = (Vec::with_capacity(scans.len()), 0);
     for (scan, lock) in scans {
-        if rows >= ROWS_MAX.get() || !cx.tx.txn.knows_scan(&scan.span, &scan.options) {
+        if rows >= ROWS_MAX.get() || !cx.tx.knows_scan(&scan.span, &scan.options) {
             continue;
         }
         let (mark, mut stream) =
-            (cx.tx.txn.guard_mark(), cx.tx.scan(scan.span.clone(), scan.options.clone()));
+            (cx.tx.txn().guard_mark(), cx.tx.scan(scan.span.clone(), scan.options.clone()));
         match cx.tx.next_page(&mut stream).await? {
             Some(ScanRows::Program(entries))
                 if stream.remaining().is_none() && (entries.is_empty() || *lock != RowLock::KeyShare) =>
@@ -114,7 +114,7 @@ async fn find_keys(scans: &[(ReferenceScan, RowLock)], cx: &mut Cx<'_>) -> Resul
                 rows += keys.len();
                 all.push((scan.span.clone(), Found { keys, values: Vec::new(), lock: *lock }));
             }
-            _ => cx.tx.txn.forget_guards(mark),
+            _ => cx.tx.forget_guards(mark),
         }
     }
     Ok(all)
@@ -125,7 +125,7 @@ async fn try_locks(keys: &[Key], lock: RowLock, cx: &mut Cx<'_>) -> Result<Optio
     if keys.is_empty() {
         return Ok(Some(Vec::new()));
     }
-    let (lock, refusal) = (lock_options(lock, LockWaitPolicy::NoWait, cx), cx.tx.txn.refuse_wide_reads());
+    let (lock, refusal) = (lock_options(lock, LockWaitPolicy::NoWait, cx), cx.tx.refuse_wide_reads());
     match cx.tx.get(keys, Read::LockingCheck(lock)).await {
         Ok(values) => Ok(values.iter().all(Option::is_some).then_some(values)),
         Err(error) if error.code() == sqlstate::LOCK_NOT_AVAILABLE || is_retryable(&error) => Ok(None),

@@ -251,7 +251,7 @@ fn want_scans(table: &TableDescriptor, index: &IndexLayout, key: &Key, cx: &mut 
         return exclusion::Probe::new(table, index, key)?.map_or(Ok(()), |probe| probe.want_scans(key, cx));
     }
     let spans = spans_of(table, index, key, cx)?;
-    spans.iter().for_each(|span| _ = cx.tx.txn.want_scan(span, &txn::ScanOptions::default()));
+    cx.tx.want_scans(&spans, &txn::ScanOptions::default());
     Ok(())
 }
 

@@ -85,14 +85,11 @@ impl Run {
 impl Open {
     /// Adds its first reads to the next read ahead. Returns whether any is not in memory.
     pub(crate) fn want(&self, cx: &mut Cx<'_>) -> bool {
-        let txn = &mut cx.tx.txn;
+        let tx = cx.tx.tx();
         match &self.source {
             _ if self.limit == Some(0) => false,
-            Source::Points(keys) => keys.as_slice().iter().fold(false, |any, key| any | txn.want_row(key)),
-            Source::Spans { left, .. } => {
-                let options = self.options();
-                left.as_slice().iter().fold(false, |any, span| any | txn.want_scan(span, &options))
-            }
+            Source::Points(keys) => keys.as_slice().iter().fold(false, |any, key| any | tx.want_row(key)),
+            Source::Spans { left, .. } => tx.want_scans(left.as_slice(), &self.options()),
             Source::Merge(_) => false,
         }
     }

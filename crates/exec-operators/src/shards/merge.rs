@@ -16,7 +16,7 @@ use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 use txn::{ScanOptions, ScanStream};
 
-use super::{in_index, read_ahead};
+use super::in_index;
 use crate::{BATCH_BYTES, BATCH_ROWS, Cx, batch_bytes};
 
 /// Below a LIMIT, each batch may have this many times the rows of the last one.
@@ -117,7 +117,7 @@ impl ShardMerge {
             let mut cursor = if let Some(cursor) = self.drained.take() {
                 cursor
             } else if let Some(span) = self.due_span().cloned() {
-                if !out.is_empty() && !cx.tx.txn.knows_scan(&span, &self.options) {
+                if !out.is_empty() && !cx.tx.knows_scan(&span, &self.options) {
                     break;
                 }
                 self.waiting.next();
@@ -147,7 +147,7 @@ impl ShardMerge {
 
     async fn begin(&mut self, span: Span, cx: &mut Cx<'_>) -> Box<Cursor> {
         let later = self.waiting.as_slice();
-        read_ahead(&span, &later[..later.len().min(self.window - 1)], &self.options, cx).await;
+        cx.tx.read_first_pages(&span, &later[..later.len().min(self.window - 1)], &self.options).await;
         let stream = cx.tx.scan(span, self.options.clone());
         Box::new(Cursor { stream, page: Batch::default(), at: 0, memory: cx.state.memory.reservation() })
     }

@@ -10,12 +10,13 @@ use proto::BoxFuture;
 use sql::effects::volatile;
 use sql::plan::ApplyKind;
 
-use super::attempt::{Feed, List};
+use super::list::{Feed, List};
 use super::stages::{self, Stage};
 use super::{Answers, key, values};
-use crate::ahead::ROUNDS_MAX;
+use crate::ahead::BATCHES_MAX;
+use crate::ahead::dry_run::stopped;
+use crate::ahead::tasks::Subquery;
 use crate::context::Stopwatch;
-use crate::dry_run::{Subquery, stopped};
 use crate::{BATCH_BYTES, Cx, build, node_id};
 
 pub(super) struct Run<'p> {
@@ -40,7 +41,7 @@ struct Row {
     /// The output of the last stage that it has passed, and the number of these stages.
     list: List,
     passed: usize,
-    /// The scans of its failed attempts. They count only if it still gets an answer, because otherwise they are repeated.
+    /// The scans of its failed dry runs. They count only if it still gets an answer, because otherwise they are repeated.
     doubtful_scans: Vec<SessionCounters>,
 }
 
@@ -52,7 +53,7 @@ struct Progress {
     /// The size of the lists of that stage.
     bytes: u64,
     /// The batches that were read for it, and those since a row has passed it.
-    rounds: (usize, usize),
+    batches: (usize, usize),
     /// The origin of the first row that was dropped, because the lists were too large.
     dropped_from: Option<usize>,
 }
@@ -96,9 +97,9 @@ impl<'p> Run<'p> {
         &self.registers[..self.registers.len() - self.subquery.bind.len()]
     }
 
-    /// Makes attempts until it has finished, or has wanted reads. Returns whether it has finished, which it always does
+    /// Makes dry runs until it has finished, or has wanted reads. Returns whether it has finished, which it always does
     /// without `may_read`.
-    pub fn advance<'a>(&'a mut self, may_read: bool, cx: &'a mut Cx<'_>) -> BoxFuture<'a, Result<bool>> {
+    fn advance<'a>(&'a mut self, may_read: bool, cx: &'a mut Cx<'_>) -> BoxFuture<'a, Result<bool>> {
         crate::stack::with_room(Box::pin(async move {
             while self.progress.stage < self.stages.len() {
                 if !self.advance_nested(may_read, cx).await? || !self.advance_stage(may_read, cx).await? {
@@ -130,10 +131,7 @@ impl<'p> Run<'p> {
                 }
             }
         }
-        *have_finished = true;
-        for run in nested.iter_mut() {
-            *have_finished &= run.advance(may_read, cx).await?;
-        }
+        *have_finished = advance_all(nested, may_read, cx).await?;
         if !*have_finished {
             return Ok(false);
         }
@@ -145,28 +143,28 @@ impl<'p> Run<'p> {
 
     /// The same for the stage itself.
     async fn advance_stage(&mut self, may_read: bool, cx: &mut Cx<'_>) -> Result<bool> {
-        let may_read = may_read && self.progress.rounds.1 < ROUNDS_MAX.get();
+        let may_read = may_read && self.progress.batches.1 < BATCHES_MAX.get();
         let (mut at, mut lacks_reads) = (0, false);
-        while at < self.rows.len() && (!lacks_reads || cx.tx.txn.can_want_more()) {
+        while at < self.rows.len() && (!lacks_reads || cx.tx.txn().can_want_more()) {
             if self.rows[at].passed == self.progress.stage {
                 cx.yield_point().await?;
-                match self.attempt(at, may_read, cx).await {
-                    Some(list) => self.pass(at, list),
+                match self.run_stage(at, may_read, cx).await {
+                    Some(list) => self.keep_list(at, list),
                     None => lacks_reads = true,
                 }
             }
             at += 1;
         }
-        self.progress.rounds = (self.progress.rounds.0 + 1, self.progress.rounds.1 + 1);
+        self.progress.batches = (self.progress.batches.0 + 1, self.progress.batches.1 + 1);
         Ok(self.rows.iter().all(|row| row.passed > self.progress.stage))
     }
 
     /// Runs the current stage for a row. `None` if that must be repeated after the next batch.
-    async fn attempt(&mut self, at: usize, may_read: bool, cx: &mut Cx<'_>) -> Option<List> {
+    async fn run_stage(&mut self, at: usize, may_read: bool, cx: &mut Cx<'_>) -> Option<List> {
         let (lower, [stage, upper @ ..]) = self.stages.split_at_mut(self.progress.stage) else { return None };
         let row = &self.rows[at];
         row.bind(&self.registers, cx);
-        let (misses, rows_read) = (cx.tx.txn.dry_run_misses(), cx.tx.txn.rows_read());
+        let (misses, rows_read) = (cx.tx.txn().dry_run_misses(), cx.tx.txn().rows_read());
         let measured =
             cx.state.profile.clone().map(|profile| (profile, cx.state.profiled_reads, Stopwatch::start(cx)));
         let outer_wanted = std::mem::replace(&mut cx.state.rows_wanted, stage.rows_wanted);
@@ -176,7 +174,7 @@ impl<'p> Run<'p> {
             outer_counters = stage.scan.is_none().then(|| run.counters.replace(SessionCounters::new(0)));
         }
         let mut list = List::default();
-        let has_failed = fill(&mut list, stage, self.progress.rounds.0 == 0, cx).await.is_err();
+        let has_failed = fill(&mut list, stage, self.progress.batches.0 == 0, cx).await.is_err();
         cx.state.rows_wanted = outer_wanted;
         if let Some(run) = &mut cx.state.dry_run {
             run.feed = None;
@@ -187,8 +185,8 @@ impl<'p> Run<'p> {
             cx.state.session.take_operation();
             cx.state.session.row_done();
         }
-        if has_failed && may_read && cx.tx.txn.dry_run_misses() != misses {
-            cx.tx.txn.reset_rows_read(rows_read);
+        if has_failed && may_read && cx.tx.txn().dry_run_misses() != misses {
+            cx.tx.reset_rows_read(rows_read);
             if let Some((profile, reads, _)) = measured {
                 (cx.state.profile, cx.state.profiled_reads) = (Some(profile), reads);
             }
@@ -211,8 +209,8 @@ impl<'p> Run<'p> {
         Some(list)
     }
 
-    fn pass(&mut self, at: usize, list: List) {
-        self.progress.rounds.1 = 0;
+    fn keep_list(&mut self, at: usize, list: List) {
+        self.progress.batches.1 = 0;
         self.progress.bytes += list.bytes;
         let row = &mut self.rows[at];
         let has_memory = self.memory.grow(list.bytes).is_ok();
@@ -264,6 +262,15 @@ impl Row {
             cx.state.registers[*register as usize] = value.clone();
         }
     }
+}
+
+/// [`Run::advance`] for each. Returns whether all have finished.
+pub(super) async fn advance_all(runs: &mut [Run<'_>], may_read: bool, cx: &mut Cx<'_>) -> Result<bool> {
+    let mut have_finished = true;
+    for run in runs {
+        have_finished &= run.advance(may_read, cx).await?;
+    }
+    Ok(have_finished)
 }
 
 /// How many rows of a subquery decide its result.

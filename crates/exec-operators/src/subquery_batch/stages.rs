@@ -1,13 +1,13 @@
 //! Which subqueries run in batches, and where they are cut into stages.
 //!
-//! Cuts only save work: without them, an attempt that lacks a read would repeat all that lies below that node.
+//! Cuts only save work: without them, a dry run that lacks a read would repeat all that lies below that node.
 
 use sql::plan::{KeyBounds, Plan, PlanKind};
 use sql_eval::Expr;
 
 use super::run::Run;
 use crate::Cx;
-use crate::dry_run::Subquery;
+use crate::ahead::tasks::Subquery;
 use crate::pipeline::is_large;
 use crate::scan::Rescan;
 use crate::subquery_cache::{hashed_scan, is_correlated};

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use proto::{BatchAnswer, BatchPage, BoxFuture, LockStrength};
 use sql_eval::program::ColocatedJoin;
 use txn::{
-    GuardMark, Isolation, OwnWrites, RestartPoint, ScanOptions, SharedChecks, StatementMark, Transaction,
-    WaitRefusal, WideReadRefusal,
+    DryRunKind, GuardMark, Isolation, OwnWrites, RestartPoint, ScanOptions, SharedChecks, StatementMark,
+    Transaction, WaitRefusal, WideReadRefusal,
 };
 
 use crate::state::Tx;
@@ -76,15 +76,16 @@ pass_on! {
     // Reads ahead. They count when an ordinary read uses them.
     fn want_row(&mut self, key: &Key) -> bool;
     fn want_scan(&mut self, span: &Span, options: &ScanOptions) -> bool;
+    fn want_scans(&mut self, spans: &[Span], options: &ScanOptions) -> bool;
     fn want_duplicates(&mut self) -> bool;
     fn forget_wanted(&mut self);
     fn read_ahead(&mut self) -> BoxFuture<'_, bool>;
+    fn read_first_pages(&mut self, span: &Span, later: &[Span], options: &ScanOptions) -> impl Future<Output = ()>;
     fn read_spans_ahead(&mut self, spans: &[Span], done: usize, options: &ScanOptions) -> impl Future<Output = ()>;
     fn scan_ahead<'a>(&'a mut self, spans: Vec<Span>, options: &'a ScanOptions) -> BoxFuture<'a, ()>;
     fn peek_row(&mut self, key: &Key) -> Option<Option<Bytes>>;
     fn knows_scan(&mut self, span: &Span, options: &ScanOptions) -> bool;
-    fn begin_dry_run(&mut self);
-    fn begin_attempts(&mut self);
+    fn begin_dry_run(&mut self, kind: DryRunKind);
     fn reset_rows_read(&mut self, rows_read: u64);
     fn end_dry_run(&mut self);
 

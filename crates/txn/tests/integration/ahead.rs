@@ -145,23 +145,21 @@ async fn a_read_ahead_counts_only_when_it_is_used() {
 
 /// RA5, RA7.
 #[tokio::test(start_paused = true)]
-async fn the_reads_of_an_attempt_count_and_those_of_a_dry_run_do_not() {
-    for (is_attempt, bug, commits) in
-        [(false, None, true), (true, None, false), (true, Some(Bug::AttemptNotRead), true)]
-    {
+async fn only_the_reads_of_a_counted_dry_run_are_validated() {
+    for (kind, bug, commits) in [
+        (txn::DryRunKind::Dropped, None, true),
+        (txn::DryRunKind::Counted, None, false),
+        (txn::DryRunKind::Counted, Some(Bug::AttemptNotRead), true),
+    ] {
         let (world, _planted) = (World::new(Duration::ZERO).await, bug.map(plant));
         let mut txn = world.begin();
         read_ahead(&mut txn, &["a"]).await;
-        if is_attempt {
-            txn.begin_attempts()
-        } else {
-            txn.begin_dry_run()
-        }
+        txn.begin_dry_run(kind);
         assert_eq!(get(&mut txn, "a").await, "old");
         txn.end_dry_run();
         world.write(&["a"], "new").await;
         txn.put(key("c"), Bytes::from("any")).unwrap();
-        assert_eq!(txn.commit().await.is_ok(), commits, "{is_attempt}, {bug:?}");
+        assert_eq!(txn.commit().await.is_ok(), commits, "{kind:?}, {bug:?}");
     }
 }
 
@@ -305,7 +303,7 @@ async fn scans_that_a_dry_run_has_wanted_read_what_ordinary_ones_do() {
             expected.push(ordinary.scan_all(span.clone(), options.clone()).await.unwrap());
         }
         assert_eq!(world.reads(), spans.len());
-        ahead.begin_dry_run();
+        ahead.begin_dry_run(txn::DryRunKind::Dropped);
         for span in &spans {
             assert!(ahead.scan_all(span.clone(), options.clone()).await.is_err());
         }

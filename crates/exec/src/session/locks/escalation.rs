@@ -237,9 +237,7 @@ impl Session {
             let row_limit = missing.div_ceil(spans.len() as u64);
             let share = ScanOptions { row_limit, untracked: true, ..ScanOptions::default() };
             if spans.len() > 1 {
-                for span in &spans {
-                    txn.want_scan(span, &share);
-                }
+                txn.want_scans(&spans, &share);
                 txn.read_ahead().await;
             }
             for span in std::mem::take(&mut spans) {

@@ -1,31 +1,10 @@
-//! Attempts: dry runs in the statement's own state, whose reads count and whose rows are used.
+//! The rows that pass from one stage of a subquery to the next.
 
 use datum::{Batch, Result};
 use sql::plan::Plan;
 
-use crate::dry_run::{DryRun, stopped};
-use crate::{BATCH_BYTES, BATCH_ROWS, Cx, batch_bytes, node_id};
-
-/// Until it is dropped, the statement sends no request, takes no lock, and calls no function with an effect.
-pub(super) struct Attempts<'a> {
-    pub cx: Cx<'a>,
-    state: &'a mut Option<Box<DryRun>>,
-}
-
-impl<'a> Attempts<'a> {
-    pub fn begin(state: &'a mut Option<Box<DryRun>>, real: &'a mut Cx<'_>) -> Attempts<'a> {
-        real.state.dry_run = Some(state.take().unwrap_or_else(DryRun::attempt));
-        real.tx.txn.begin_attempts();
-        Attempts { cx: Cx::new(real.tx.reborrow(), real.state, real.node), state }
-    }
-}
-
-impl Drop for Attempts<'_> {
-    fn drop(&mut self) {
-        self.cx.tx.txn.end_dry_run();
-        *self.state = self.cx.state.dry_run.take();
-    }
-}
+use crate::ahead::dry_run::stopped;
+use crate::{BATCH_BYTES, BATCH_ROWS, batch_bytes, node_id};
 
 /// The rows of a node for one outer row.
 #[derive(Clone, Default)]
