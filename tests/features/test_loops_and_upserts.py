@@ -1,5 +1,5 @@
 """Loops of PL/pgSQL, the upserts of routines, and changes that a client's SELECT calls, through a node that leads nothing:
-their round trips, their results, and the locks that they hold (W8 to W10 in docs/internals/round-trips.md)."""
+their round trips, their results, and the locks that they hold (W8 to W10 in docs/internals/invariants.md)."""
 
 import random
 from concurrent.futures import ThreadPoolExecutor

@@ -1,5 +1,5 @@
 """Functions and triggers that run for each row, through a node that leads nothing: their round trips, and what they see
-of other transactions (W8, W9 in docs/internals/round-trips.md)."""
+of other transactions (W8, W9 in docs/internals/invariants.md)."""
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor

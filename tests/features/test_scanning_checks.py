@@ -1,5 +1,5 @@
 """Temporal keys, exclusion constraints and deferrable keys through a node that leads nothing: the checks of many rows go
-out together (W3, W8 in docs/internals/round-trips.md)."""
+out together (W3, W8 in docs/internals/invariants.md)."""
 
 from concurrent.futures import ThreadPoolExecutor
 
