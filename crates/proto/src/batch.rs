@@ -1,6 +1,6 @@
 //! Batches: many small reads at one snapshot, each with an answer of its own. Since cluster version 6.
 //!
-//! docs/internals/round-trips.md says how transactions use them.
+//! docs/internals/read-ahead.md says how transactions use them.
 
 use std::sync::Arc;
 

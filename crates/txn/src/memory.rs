@@ -1,5 +1,5 @@
 //! [`Memory`]: stored rows and pages of scans that a transaction need not ask for again (RA1, RA2 in
-//! docs/internals/round-trips.md).
+//! docs/internals/read-ahead.md).
 //!
 //! It has what leaseholders have answered at one snapshot, without the transaction's own writes. It knows nothing of
 //! the read set: whoever uses an answer records the read, as after a request. So it may forget anything at any time.

@@ -1,5 +1,5 @@
 //! Under READ COMMITTED: one snapshot for the statements of several calls of a routine, or for the checks of several rows,
-//! so that their reads can go out together (W8 in docs/internals/round-trips.md).
+//! so that their reads can go out together (W8 in docs/internals/read-ahead.md).
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
