@@ -89,8 +89,8 @@ pub async fn count_rows(tx: &mut Tx, table: &TableDescriptor, most: u64) -> Resu
         if found >= most {
             break;
         }
-        tx.txn.read_spans_ahead(&spans[at..], at, &options).await;
-        let mut scan = tx.txn.scan(span.clone(), options.clone());
+        tx.read_spans_ahead(&spans[at..], at, &options).await;
+        let mut scan = tx.uncounted_scans().scan(span.clone(), options.clone());
         while found < most {
             let Some(ScanRows::Raw(rows)) = tx.next_page(&mut scan).await? else { break };
             found += rows.iter().map(|(_, value)| 1 + (value.len() / ROW_BYTES) as u64).sum::<u64>();
@@ -108,8 +108,8 @@ pub fn has_unused_rows(tx: &mut Tx, table: &TableDescriptor) -> bool {
             .is_some_and(|span| span.overlaps(read))
     };
     !tx.effects.online.scanned.contains(&table.id)
-        && !spans.iter().any(|span| tx.txn.has_writes_in(span))
-        && !tx.txn.read_set().spans().any(|read| is_of_table(&read))
+        && !spans.iter().any(|span| tx.txn().has_writes_in(span))
+        && !tx.txn().read_set().spans().any(|read| is_of_table(&read))
 }
 
 /// Whether other sessions can write a table.

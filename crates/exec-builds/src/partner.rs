@@ -286,19 +286,22 @@ impl<'a> Partner<'a> {
                     give_up(self.node, self.shared, &job, None).await?;
                 }
             }
-            self.tx.txn.guard_all_reads();
+            self.tx.guard_all_reads();
             self.resume().await?;
             if self.tx.effects.online.builds.is_empty() {
                 return Ok(());
             }
-            self.tx.txn.catch_up().await?;
+            self.tx.catch_up_unless_kept().await?;
             let barriers = self.shared.table_locks.barriers();
             for build in self.tx.effects.online.builds.clone() {
                 let job = build.job.clone();
                 if !build.is_settled(&barriers) && !planted::on(Bug::PublishWithoutBarrier) {
                     return Err(serialization_failure());
                 }
-                match Jobs::commit_in(&mut self.tx.txn, job.id).await.map_err(|error| from_txn(&error))? {
+                match Jobs::commit_in(self.tx.system_keys(), job.id)
+                    .await
+                    .map_err(|error| from_txn(&error))?
+                {
                     Standing::Running(_) | Standing::Paused(_) => {}
                     ended => {
                         let error = checkpoint_of(job.id, ended).err().map(jobs::Error::into_sql);

@@ -172,7 +172,7 @@ impl Partner<'_> {
 
     /// Moves the snapshot to this time at least. No target of a build is read at a kept snapshot that lacks it (SI5).
     pub(super) async fn read_above(&mut self, at: Timestamp) -> Result<()> {
-        if self.tx.txn.reads_kept_snapshot() {
+        if self.tx.txn().reads_kept_snapshot() {
             return Ok(());
         }
         if self.tx.read_ts() < at {

@@ -319,7 +319,8 @@ impl Ddl<'_> {
             return Err(exec_builds::needs_blocking("The setting mistyped_columns is not empty."));
         }
         // A kept snapshot from before the job would find no rows there (SI4).
-        if self.tx.txn.keeps_snapshot() && (!self.tx.reads.has_new_snapshot || self.state.calls.is_nested()) {
+        if self.tx.txn().keeps_snapshot() && (!self.tx.reads.has_new_snapshot || self.state.calls.is_nested())
+        {
             return Err(exec_builds::needs_blocking(
                 "The transaction keeps the snapshot of an earlier statement.",
             ));

@@ -12,7 +12,6 @@ use datum::{Datum, Error, Result, Type};
 use exec_state::expressions::over_table;
 use sql::Statement;
 use sql::statement::{AlterType, NameChange};
-use txn::{OwnWrites, ScanOptions};
 
 use super::Ddl;
 use super::regions::no_regions;
@@ -165,8 +164,7 @@ impl Ddl<'_> {
         }
         let place = RegionPlace::Rows(region.number).in_database(table.database);
         let rows = Span::prefix(place.prefix(table.storage_id, table.row_spans().index));
-        let options = ScanOptions { row_limit: 1, own_writes: OwnWrites::All, ..ScanOptions::default() };
-        Ok(!self.tx.txn.scan_keys(rows, options).await?.is_empty())
+        self.tx.has_keys_in(&[rows]).await
     }
 
     async fn require_no_value(

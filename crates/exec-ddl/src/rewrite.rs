@@ -73,9 +73,9 @@ impl TableScan {
         if std::mem::take(&mut self.must_lock) {
             super::locks::lock_for_scan(self.layout.table.id, cx).await?;
         }
-        let before = cx.tx.txn.rows_read();
+        let before = cx.tx.txn().rows_read();
         let Some(page) = self.stream.next_page(&mut cx.tx).await? else { return Ok(None) };
-        let examined = cx.tx.txn.rows_read() - before;
+        let examined = cx.tx.txn().rows_read() - before;
         let table = self.layout.table.id;
         cx.counters().scanned(ScanTarget::Table(table), 0, examined);
         self.until_large = self.until_large.map(|left| left.saturating_sub(examined));

@@ -11,7 +11,7 @@ impl Ddl<'_> {
     /// The names of the subscriptions of a database or a role.
     pub(super) async fn subscriptions_of(&mut self, id: DescriptorId) -> Result<Vec<String>> {
         let Some(subscriptions) = self.node.subscriptions() else { return Ok(Vec::new()) };
-        subscriptions.dependents(Caller::new(&mut self.tx.txn, &self.state.session), id).await
+        subscriptions.dependents(Caller::new(self.tx.system_keys(), &self.state.session), id).await
     }
 
     /// Returns 55006 if a database has subscriptions.
@@ -28,6 +28,6 @@ impl Ddl<'_> {
 
     pub(super) async fn reassign_subscriptions(&mut self, from: &[DescriptorId], to: &str) -> Result<()> {
         let Some(subscriptions) = self.node.subscriptions() else { return Ok(()) };
-        subscriptions.reassign(Caller::new(&mut self.tx.txn, &self.state.session), from, to).await
+        subscriptions.reassign(Caller::new(self.tx.system_keys(), &self.state.session), from, to).await
     }
 }

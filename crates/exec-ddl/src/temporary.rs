@@ -105,7 +105,7 @@ impl Ddl<'_> {
                 row_limit: ROWS_AT_ONCE.get(),
                 ..ScanOptions::default()
             };
-            let keys: Vec<Key> = self.tx.txn.scan_keys(span, options).await?;
+            let keys: Vec<Key> = self.tx.scan_keys(span, options).await?;
             if keys.len() as u64 == ROWS_AT_ONCE.get()
                 && let Some(last) = keys.last()
             {

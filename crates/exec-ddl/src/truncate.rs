@@ -8,7 +8,6 @@ use catalog::streams::notes::TableEvent;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use txn::{OwnWrites, ScanOptions};
 
 use super::Ddl;
 
@@ -122,8 +121,8 @@ impl Ddl<'_> {
         // The snapshot of an earlier statement could miss rows that were committed before this one.
         // A routine may have deleted the rows itself, and a stream must not show that after the TRUNCATE.
         let is_untouched =
-            self.tx.statements == 0 && !rows.iter().any(|span| self.tx.txn.has_writes_in(&span));
-        if is_untouched && self.has_no_keys(&rows.to_vec()).await? {
+            self.tx.statements == 0 && !rows.iter().any(|span| self.tx.txn().has_writes_in(&span));
+        if is_untouched && !self.tx.has_keys_in(&rows.to_vec()).await? {
             self.tx.add_table_reads(&[(old.id, old.version)]);
             return Ok(());
         }
@@ -132,16 +131,5 @@ impl Ddl<'_> {
         self.put_table(new)?;
         self.discard_all(rows);
         Ok(())
-    }
-
-    async fn has_no_keys(&mut self, spans: &[base::Span]) -> Result<bool> {
-        let first = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
-        for (at, span) in spans.iter().enumerate() {
-            self.tx.txn.read_spans_ahead(&spans[at..], at, &first).await;
-            if !self.tx.txn.scan_keys(span.clone(), first.clone()).await?.is_empty() {
-                return Ok(false);
-            }
-        }
-        Ok(true)
     }
 }

@@ -62,7 +62,7 @@ impl Ddl<'_> {
     ) -> Result<bool> {
         let mut tables = target.map_or_else(Vec::new, |target| self.catalog().with_descendants(target));
         tables.push(table.clone());
-        if tables.iter().flat_map(|table| table.spans().iter()).any(|span| self.tx.txn.has_writes_in(&span))
+        if tables.iter().flat_map(|table| table.spans().iter()).any(|span| self.tx.txn().has_writes_in(&span))
             || self.is_building(tables.iter().map(|table| table.id))
         {
             return Ok(false);

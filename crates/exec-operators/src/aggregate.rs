@@ -369,7 +369,7 @@ impl<'p> PushedAggregate<'p> {
             let options =
                 ScanOptions { program: Some(self.program.clone()), plain: true, ..ScanOptions::default() };
             if want_spans(&mut window, &span, spans.as_slice(), &options, cx) {
-                cx.tx.txn.read_ahead().await;
+                cx.tx.read_ahead().await;
             }
             let mut stream = cx.tx.scan(span, options);
             while let Some(page) = cx.tx.next_page(&mut stream).await? {

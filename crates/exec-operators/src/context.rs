@@ -237,7 +237,7 @@ impl<'e> Cx<'e> {
     fn unprofiled_reads(&self) -> ReadCounts {
         let round_trips = self.state.session.shared.round_trips.count();
         let far_round_trips = self.state.session.shared.round_trips.far_count();
-        ReadCounts { rows: self.tx.txn.rows_read(), round_trips, far_round_trips }
+        ReadCounts { rows: self.tx.txn().rows_read(), round_trips, far_round_trips }
             .since(self.state.profiled_reads)
     }
 
@@ -368,9 +368,9 @@ impl Cx<'_> {
                 self.session().perform(operation).await?;
                 // Under READ COMMITTED the next statement sees what the last holder has committed.
                 if matches!(operation, AsyncOperation::Advisory(call) if call.takes())
-                    && self.tx.txn.rules().moves_snapshot()
+                    && self.tx.txn().rules().moves_snapshot()
                 {
-                    self.tx.txn.catch_up().await?;
+                    self.tx.catch_up_unless_kept().await?;
                 }
             }
         }

@@ -56,7 +56,7 @@ async fn once(argument: &Datum, session: &StatementSession, cx: &mut Cx<'_>) -> 
     tx.add_table_reads(&[(database, 0)]);
     let storage = tx.catalog.large_object_storage(database);
     let key = IdempotencyKey::new(session, storage, argument).await?;
-    if cx.tx.txn.is_written_after(&key.entry, 0)? {
+    if cx.tx.txn().is_written_after(&key.entry, 0)? {
         let warning = key.error(sqlstate::WARNING, "the transaction already has this idempotency key");
         session.shared.notice(Severity::Warning, warning);
         return Ok(());
@@ -97,7 +97,7 @@ async fn claim(key: &IdempotencyKey, session: &StatementSession, cx: &mut Cx<'_>
 async fn outcome(argument: &Datum, session: &StatementSession, cx: &mut Cx<'_>) -> Result<CommitStatus> {
     let storage = session.node.newest_catalog().await?.large_object_storage(session.shared.database);
     let key = IdempotencyKey::new(session, storage, argument).await?;
-    if cx.tx.txn.is_written_after(&key.entry, 0)? {
+    if cx.tx.txn().is_written_after(&key.entry, 0)? {
         let message = "idempotency key is in use by this transaction";
         return Err(key.error(sqlstate::OBJECT_IN_USE, message).hint("Ask when the transaction has ended."));
     }

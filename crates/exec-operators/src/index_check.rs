@@ -361,7 +361,8 @@ impl<'a> Checker<'a> {
             return Ok(None);
         }
         let options = ScanOptions { byte_limit: PAGE_BYTES.get(), untracked: true, ..ScanOptions::default() };
-        let page = self.tx.txn.next_rows(scan, &options).await.map_err(|error| from_txn(&error))?;
+        let page =
+            self.tx.uncounted_scans().next_rows(scan, &options).await.map_err(|error| from_txn(&error))?;
         if self.bytes_per_second > 0 {
             let bytes: usize = page.iter().map(|(key, value)| key.as_bytes().len() + value.len()).sum();
             tokio::time::sleep(Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64)).await;

@@ -162,7 +162,7 @@ impl Builder<'_, '_> {
         // The transaction's own ranges may overlap until the constraint is checked.
         // And each region has a last range before the operand.
         let is_checked = layout.regions().is_none()
-            && !layout.spans().iter().any(|span| self.cx.tx.txn.has_writes_in(span));
+            && !layout.spans().iter().any(|span| self.cx.tx.txn().has_writes_in(span));
         let (spans, before) = match range::keys_within(tag, operand, is_element)? {
             Some((first, end)) if is_checked => {
                 (between(Some(&first), Some(&end))?, between(None, Some(&first))?)

@@ -99,7 +99,7 @@ impl Search<'_> {
             (self.limit, self.is_cut) = (limit.min(self.keys_max), false);
             self.memory.clear();
             if limit == LIMITS[0] && cx.tx.may_batch_far_reads() && self.want(query, cx) {
-                cx.tx.txn.read_ahead().await;
+                cx.tx.read_ahead().await;
             }
             let found = self.rows(query, None, cx).await?;
             if found.is_some() || !self.is_cut || self.limit == self.keys_max {
@@ -119,7 +119,7 @@ impl Search<'_> {
                 let options = ScanOptions { row_limit: limit as u64 + 1, ..ScanOptions::default() };
                 let shards = entries.layout.shards.map_or(1, |shards| usize::from(shards.count));
                 for span in entries.spans.iter().take(PARTS_MAX * shards) {
-                    is_wanted |= cx.tx.is_far(&span.start, &span.end) && cx.tx.txn.want_scan(span, &options);
+                    is_wanted |= cx.tx.is_far(&span.start, &span.end) && cx.tx.want_scan(span, &options);
                 }
             }
             KeyQuery::And(parts) | KeyQuery::Or(parts) => {

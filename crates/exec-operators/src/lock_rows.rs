@@ -61,7 +61,7 @@ async fn open<'p>(
         return Ok(Stage::Direct(build(plan)));
     }
     let skips = targets.iter().any(|target| target.wait == LockWaitPolicy::SkipLocked);
-    if !skips && cx.tx.txn.rules().rechecks_after_wait {
+    if !skips && cx.tx.txn().rules().rechecks_after_wait {
         return newest_rows(plan, targets, wanted, cx).map(Stage::Direct);
     }
     if let [target] = targets
@@ -114,7 +114,8 @@ fn locking<'p>(plan: &'p Plan, target: &LockTarget, wanted: u64, cx: &Cx<'_>) ->
         PlanKind::Scan(scan) if scan.table.id == target.table.id && !target.table.is_tree() => {
             // A transaction with writes of its own filters rows at the gateway, and would lock rows that the filter
             // then drops.
-            let all = wanted == u64::MAX && scan.limit.is_none() && !scan.reverse && !cx.tx.txn.has_writes();
+            let all =
+                wanted == u64::MAX && scan.limit.is_none() && !scan.reverse && !cx.tx.txn().has_writes();
             // A search also finds rows that the filter drops.
             let all = all && !scan.searches();
             // A merge would lock a page of one shard after the other, in an order that depends on the rows.
@@ -158,7 +159,7 @@ impl Operator for LockRows<'_> {
             let (input, rest, as_of) = match &mut self.stage {
                 Stage::Unopened => return Ok(None),
                 Stage::Direct(input) => loop {
-                    if cx.tx.txn.rules().rechecks_after_wait {
+                    if cx.tx.txn().rules().rechecks_after_wait {
                         cx.state.rows_wanted = wanted;
                     }
                     let rows = input.next(cx).await;
@@ -207,7 +208,7 @@ impl Operator for LockRows<'_> {
 /// Tells the transaction that the client relies on the locks of these rows. Returns them without those that are
 /// [superseded](is_superseded).
 fn hold(rows: Batch, targets: &[LockTarget], cx: &mut Cx<'_>) -> Result<Batch> {
-    let may_skip = cx.state.only_locks && cx.tx.txn.has_writes();
+    let may_skip = cx.state.only_locks && cx.tx.txn().has_writes();
     let mut keep = vec![true; rows.len()];
     for target in targets {
         let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
@@ -252,7 +253,7 @@ async fn lock_first_free(
         return Ok(super::split(batch, 1));
     }
     let strength = lock_options(target.lock, target.wait, cx).strength;
-    let keep = cx.tx.txn.lock_unchanged(&keys, strength, as_of, wanted).await?;
+    let keep = cx.tx.lock_unchanged(&keys, strength, as_of, wanted).await?;
     let (tried, later) = super::split(batch, keep.len());
     Ok((retain(tried, keep), later))
 }
@@ -288,7 +289,7 @@ async fn lock(batch: Batch, targets: &[LockTarget], as_of: Timestamp, cx: &mut C
             continue;
         }
         if lock.wait == LockWait::SkipLocked {
-            let locked = cx.tx.txn.lock_unchanged(&keys, lock.strength, as_of, keys.len()).await?;
+            let locked = cx.tx.lock_unchanged(&keys, lock.strength, as_of, keys.len()).await?;
             for (keep, at) in keep.iter_mut().zip(&of_row) {
                 *keep &= at.is_none_or(|at| locked[at]);
             }

@@ -126,7 +126,7 @@ impl<'p> LockNewest<'p> {
 
     /// Before the input begins: keeps what a recheck will need.
     fn open(&mut self, cx: &mut Cx<'_>) {
-        if cx.tx.txn.keeps_snapshot() || is_whole_scan(self.plan) {
+        if cx.tx.txn().keeps_snapshot() || is_whole_scan(self.plan) {
             return;
         }
         let Some(route) = self.route() else { return };
@@ -161,16 +161,16 @@ impl<'p> LockNewest<'p> {
             let table = &self.tables[at];
             let keys = batch.rows().filter_map(|row| (table.key)(row, cx).transpose());
             let mut keys = keys.collect::<Result<Vec<Key>>>()?;
-            let has_too_many = cx.tx.txn.locked_rows() > LOCKED_ROWS_MAX.get();
+            let has_too_many = cx.tx.txn().locked_rows() > LOCKED_ROWS_MAX.get();
             let is_bulk = self.purpose == Purpose::Change && self.rows_found >= BATCH_ROWS.get();
             // Joined guards also cover the rows in between, so any writer of the table could fail the commit.
-            if is_bulk && !self.has_table_lock && (has_too_many || cx.tx.txn.is_short_of_guards()) {
+            if is_bulk && !self.has_table_lock && (has_too_many || cx.tx.txn().is_short_of_guards()) {
                 cx.lock_instead_of_rows(table.table.id).await?;
                 self.has_table_lock = true;
             }
             if self.has_table_lock && has_too_many {
-                cx.tx.txn.require_snapshot_versions(&keys).await?;
-                keys.into_iter().for_each(|key| cx.tx.txn.add_read(base::Span::point(key)));
+                cx.tx.require_snapshot_versions(&keys).await?;
+                keys.into_iter().for_each(|key| cx.tx.add_read(base::Span::point(key)));
                 continue;
             }
             let key_shared =

@@ -266,7 +266,7 @@ async fn lock_weakly(
     cx: &mut Cx<'_>,
 ) -> Result<Found> {
     if key_locks::looks_before_wait(cx) {
-        let refusal = cx.tx.txn.refuse_lock_waits();
+        let refusal = cx.tx.refuse_lock_waits();
         match lookup.find(Some(lock), cx).await {
             Err(error) if error.code() == sqlstate::LOCK_NOT_AVAILABLE => drop(refusal),
             found => return found,

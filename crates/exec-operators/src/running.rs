@@ -125,8 +125,8 @@ impl Running {
             Box::pin(crate::dml::foreign_keys::finish(cx)).await?;
         }
         if cx.state.calls.has_worked_ahead {
-            cx.tx.txn.end_shared_snapshot();
-            cx.tx.txn.end_locks_ahead().await;
+            cx.tx.end_shared_snapshot();
+            cx.tx.end_locks_ahead().await;
         }
         Ok(())
     }
@@ -175,5 +175,5 @@ impl Running {
 
 /// Whether the rows so far wait for further ones: a row that leaves would end the locks ahead, and make the checks (W4, W9).
 fn keeps_rows(cx: &Cx<'_>) -> bool {
-    !cx.state.is_fetched_in_parts && (cx.tx.txn.has_locks_ahead() || cx.tx.has_postponed())
+    !cx.state.is_fetched_in_parts && (cx.tx.txn().has_locks_ahead() || cx.tx.has_postponed())
 }

@@ -123,7 +123,7 @@ impl Operator for Scan<'_> {
             if self.rows >= RANGE_LOCKS_MAX.get()
                 && self.lock.is_some()
                 && !self.only_holds
-                && !cx.tx.txn.rules().rechecks_after_wait
+                && !cx.tx.txn().rules().rechecks_after_wait
             {
                 // If the table cannot be locked, validation is left to protect the other rows.
                 crate::dml::boxed(cx.lock_instead_of_rows(self.plan.table.id)).await?;
@@ -527,7 +527,7 @@ impl Open {
                         continue;
                     }
                     if want_spans(&mut self.window, &span, left.as_slice(), &options, cx) {
-                        cx.tx.txn.read_ahead().await;
+                        cx.tx.read_ahead().await;
                     }
                     *stream = Some(cx.tx.scan(span, options.clone()));
                 }
@@ -714,9 +714,9 @@ impl Fetcher {
         let may_have_moved = rows < self.listed_keys || self.search.is_some();
         // A lock settles postponed checks first, whose reads must not be refused.
         let may_refuse = rows > 1 && !(self.lock.is_some() && cx.tx.has_postponed());
-        let refusal = may_refuse.then(|| cx.tx.txn.refuse_wide_reads());
+        let refusal = may_refuse.then(|| cx.tx.refuse_wide_reads());
         let values = match self.lock {
-            Some(lock) if cx.tx.txn.rules().rechecks_after_wait => {
+            Some(lock) if cx.tx.txn().rules().rechecks_after_wait => {
                 Box::pin(cx.tx.lock_newest(keys, lock, may_have_moved, &mut self.moved)).await
             }
             Some(_) => cx.tx.get(keys, self.lock.map_or(Read::ForWrite, Read::Lock)).await,

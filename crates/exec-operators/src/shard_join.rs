@@ -202,7 +202,7 @@ impl<'p> ShardJoin<'p> {
         let shards: Vec<u16> = self.waiting.drain(..count).collect();
         let joins: Vec<_> = shards.iter().map(|shard| Arc::new(self.plan.in_shard(*shard))).collect();
         let sent = cx.node.env.clock().monotonic();
-        let answers = cx.tx.txn.join_colocated(&joins, self.byte_limit).await;
+        let answers = cx.tx.join_colocated(&joins, self.byte_limit).await;
         self.took += cx.node.env.clock().monotonic().saturating_sub(sent);
         let refused = Arc::make_mut(&mut self.refused);
         let mut has_progress = false;

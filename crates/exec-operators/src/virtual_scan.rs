@@ -67,7 +67,7 @@ impl Operator for VirtualScan<'_> {
             })?;
             if system_views::SUBSCRIPTION_TABLES.iter().any(|it| it.table.oid == table.table.oid) {
                 let Some(subscriptions) = cx.node.subscriptions() else { return Ok(None) };
-                let caller = Caller::new(&mut cx.tx.txn, &cx.state.session);
+                let caller = Caller::new(cx.tx.system_keys(), &cx.state.session);
                 let batch = subscriptions.rows(caller, table.table.name, self.used).await?;
                 return Ok((!batch.is_empty()).then(|| table.complete(&batch)));
             }
@@ -90,7 +90,7 @@ impl Operator for VirtualScan<'_> {
             let (objects, mut report) = (keys.select(catalog), ClusterReport::default());
             if !topics.is_empty() || HistoryFilter::of(self.table.id).is_some() {
                 // Sessions, locks, counters and the history are those of the present (W8).
-                cx.tx.txn.end_shared_snapshot();
+                cx.tx.end_shared_snapshot();
             }
             for topic in topics {
                 view_state::gather(&session, *topic, &objects, &mut report).await?;

@@ -172,7 +172,7 @@ impl Node {
     async fn read_statistics(&self) -> Result<()> {
         let (mut tx, snapshot) = self.read_now().await?;
         self.catalog.forget_dropped_statistics();
-        for (key, time) in tx.txn.scan_now(keys::background_statistics_times()).await? {
+        for (key, time) in tx.system_keys().scan_now(keys::background_statistics_times()).await? {
             let id = keys::statistics_table(&key).ok_or_else(|| corrupt("statistics have an invalid key"))?;
             let [time_key, values] = keys::background_statistics(id);
             let known = self.catalog.latest().statistics(id).map_or(0, |known| known.taken);

@@ -52,7 +52,7 @@ impl Node {
                     ChangeOrder::Statements(tx.catalog.version)
                 }
                 ChangeOrder::Statements(_) => {
-                    let slots = tx.txn.scan_now(Span::prefix(keys::replication_slot(""))).await?;
+                    let slots = tx.system_keys().scan_now(Span::prefix(keys::replication_slot(""))).await?;
                     if slots.iter().any(|(_, record)| needs_order(record, database)) {
                         return Ok(());
                     }

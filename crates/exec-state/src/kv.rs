@@ -200,6 +200,15 @@ impl Tx {
         self.writes.count += 1;
     }
 
+    /// For a private load: the commit writes nothing in these spans.
+    pub(crate) fn omit_loaded_writes(&mut self, spans: Vec<Span>) {
+        // PV4 takes the place of the claims in loaded tables, but not of those in dropped storage.
+        for span in &self.effects.discarded {
+            self.txn.guard_claims_in(span);
+        }
+        self.txn.omit_writes(spans);
+    }
+
     /// Discards the writes after a savepoint, with the checks that wait for them.
     pub(crate) fn undo_writes(&mut self, savepoint: Savepoint) {
         self.forget_writes_since(savepoint);

@@ -172,8 +172,7 @@ impl Store<'_> {
     }
 
     pub async fn is_empty(&mut self) -> Result<bool> {
-        let options = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
-        Ok(self.tx.txn.scan_keys(Part::Metadata.span(self.storage, None), options).await?.is_empty())
+        Ok(!self.tx.has_keys_in(&[Part::Metadata.span(self.storage, None)]).await?)
     }
 
     pub async fn find(&mut self, oid: u32) -> Result<Option<Metadata>> {

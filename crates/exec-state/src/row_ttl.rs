@@ -33,7 +33,7 @@ pub(crate) fn write_schedules<'a>(tx: &'a mut Tx, node: &'a Node) -> BoxFuture<'
         }
         let mut has_changes = false;
         for (id, schedule) in changes {
-            has_changes |= node.durable_jobs.set_owned_schedule(&mut tx.txn, id.0, schedule).await?;
+            has_changes |= node.durable_jobs.set_owned_schedule(tx.system_keys(), id.0, schedule).await?;
         }
         Ok(has_changes)
     })

@@ -110,9 +110,9 @@ impl Sample {
         tx: &mut Tx,
         session: Option<&StatementSession>,
     ) -> Result<u64> {
-        let before = tx.txn.rows_read();
+        let before = tx.txn().rows_read();
         let mut row = vec![Datum::Null; self.decoder.width()];
-        while row_limit == 0 || tx.txn.rows_read() - before < row_limit {
+        while row_limit == 0 || tx.txn().rows_read() - before < row_limit {
             let begun = Instant::now();
             let Some(page) = scan.next_page(tx).await? else { break };
             for (key, value) in stored_rows(page)? {
@@ -130,7 +130,7 @@ impl Sample {
                 None => sleep((begun.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await,
             }
         }
-        Ok(tx.txn.rows_read() - before)
+        Ok(tx.txn().rows_read() - before)
     }
 
     /// The size of a row in the sample, in bytes.

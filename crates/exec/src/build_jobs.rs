@@ -156,7 +156,7 @@ impl BuildWorker {
         let mut tx = Tx::begin(&self.0.catalog, &memory, None, ReadsAt::Now)
             .await
             .map_err(|error| in_present(error.into()))?;
-        job.hold_in(&mut tx.txn).await.map_err(|error| in_present(error.into()))?;
+        job.hold_in(tx.system_keys()).await.map_err(|error| in_present(error.into()))?;
         Ok(tx)
     }
 

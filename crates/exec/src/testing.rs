@@ -31,8 +31,8 @@ pub fn leftovers(node: &Node) -> BoxFuture<'_, Result<Vec<String>>> {
         // Otherwise the load of a node that is gone for good would be found only after minutes.
         node.garbage.notify_one();
         let (mut tx, snapshot) = node.read_now().await?;
-        let notes = tx.txn.scan_now(keys::all_garbage()).await?;
-        let rows = tx.txn.scan_now(keys::all_rows()).await?;
+        let notes = tx.system_keys().scan_now(keys::all_garbage()).await?;
+        let rows = tx.uncounted_scans().scan_now(keys::all_rows()).await?;
         let mut known = Vec::new();
         for (_, note) in &notes {
             known.extend(exec_state::dropped_data::Record::read(note)?.spans());

@@ -30,7 +30,7 @@ pub(super) async fn settle(node: &Node, tx: &mut Tx, plan: &Plan, draft: &Draft)
         let scopes = Scopes::decode(stored.as_deref())?.after_restore(&draft.roles.known);
         tx.put(Scopes::key(storage), scopes.encode())?;
         let schedule = exec_state::idempotency::schedule(&draft.catalog, database)?;
-        let written = node.durable_jobs.set_owned_schedule(&mut tx.txn, database.0, schedule).await;
+        let written = node.durable_jobs.set_owned_schedule(tx.system_keys(), database.0, schedule).await;
         tx.effects.wakes_jobs |= written.map_err(|error| from_txn(&error))?;
     }
     Ok(())

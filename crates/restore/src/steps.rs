@@ -100,7 +100,7 @@ async fn begin(node: &Arc<Node>) -> Result<Tx> {
 }
 
 async fn commit<T: Sync>(node: &Arc<Node>, mut tx: Tx, within: Within<'_, T>, value: &T) -> Result<()> {
-    within(&mut tx.txn, value).await.map_err(|error| from_txn(&error))?;
+    within(tx.system_keys(), value).await.map_err(|error| from_txn(&error))?;
     tx.commit(node).await.map(drop)
 }
 
@@ -115,7 +115,7 @@ async fn try_out(
     let restore = Restore { source, options, selection, live: &live };
     let draft = Draft::new(&restore, &Plan::new(&restore, TRIAL_PLAN, u32::MAX), TRIAL_DRAFT)?;
     contents::check_large_objects(&mut tx, &restore, &draft).await?;
-    tx.txn.commit_read_only();
+    tx.commit_read_only();
     super::built_ins::check_version(node, &draft)?;
     super::regions::check_cluster(node, &draft).await?;
     Ok(draft)
@@ -140,7 +140,7 @@ async fn prepare_once(
     tx.lock_catalog(VERSION_WAIT_MAX).await?;
     let live = tx.catalog.clone();
     let restore = Restore { source, options, selection, live: &live };
-    let taken = stored_catalog::take_ids_in(&mut tx.txn, floor, Plan::id_count(&restore)).await;
+    let taken = stored_catalog::take_ids_in(tx.system_keys(), floor, Plan::id_count(&restore)).await;
     let (unused, first) = taken.map_err(|error| from_txn(&error))?;
     let plan = Plan::new(&restore, first, unused);
     let groups = plan.groups();

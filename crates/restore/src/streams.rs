@@ -97,7 +97,7 @@ pub(super) async fn subscriptions(node: &Node, tx: &mut Tx, restore: &Restore<'_
         .collect();
     let mut warnings = Vec::new();
     for database in databases {
-        for name in service.names_in(&mut tx.txn, database).await? {
+        for name in service.names_in(tx.system_keys(), database).await? {
             warnings.push(
                 warning(format!("subscription \"{name}\" applies no changes to the restored tables"))
                     .hint("If it should, empty them and run ALTER SUBSCRIPTION … REFRESH PUBLICATION."),

@@ -25,12 +25,12 @@ pub struct ReadAt(u64);
 impl ReadAt {
     /// The rows that the statement scans.
     pub(crate) fn statement(cx: &Cx<'_>) -> ReadAt {
-        ReadAt(cx.tx.txn.read_sequence(OwnWrites::BeforeStatement))
+        ReadAt(cx.tx.txn().read_sequence(OwnWrites::BeforeStatement))
     }
 
     /// Rows that were read just now, with the statement's own writes.
     pub(crate) fn now(cx: &Cx<'_>) -> ReadAt {
-        ReadAt(cx.tx.txn.read_sequence(OwnWrites::All))
+        ReadAt(cx.tx.txn().read_sequence(OwnWrites::All))
     }
 
     /// Returns 27000 if a routine has changed one of these rows. `verb` is `updated` or `deleted`.
@@ -45,7 +45,7 @@ impl ReadAt {
             return Ok(());
         }
         for row in rows {
-            if cx.tx.txn.is_written_after(&writer.key(row, cx)?, self.0)? {
+            if cx.tx.txn().is_written_after(&writer.key(row, cx)?, self.0)? {
                 let message = format!(
                     "tuple to be {verb} was already modified by an operation triggered by the current command"
                 );
@@ -61,7 +61,7 @@ impl ReadAt {
 /// Whether the transaction has changed or deleted the row with this key since the statement began. As in PostgreSQL,
 /// FOR UPDATE leaves out such a row: a cursor would return a version that no longer exists.
 pub(crate) fn is_superseded(key: &Key, cx: &Cx<'_>) -> Result<bool> {
-    Ok(cx.tx.txn.is_written_after(key, ReadAt::statement(cx).0)?)
+    Ok(cx.tx.txn().is_written_after(key, ReadAt::statement(cx).0)?)
 }
 
 /// Whether a data-modifying WITH of the same statement has changed the row with this key.

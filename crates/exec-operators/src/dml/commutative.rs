@@ -147,7 +147,7 @@ impl<'p> Increment<'p> {
         }
         let Some((source, mut keys)) = found else { return Ok(false) };
         let Ok(mut update) = self.row_update(source, cx)? else { return Ok(false) };
-        let (scan, mark) = (source.scan, cx.tx.txn.guard_mark());
+        let (scan, mark) = (source.scan, cx.tx.txn().guard_mark());
         let layout = cx.layout(&scan.table)?;
         add_xmin(&mut update, layout.primary_with_xmin.clone(), cx.session().written_xmin());
         let index = layout.secondary.iter().position(|index| index.id == scan.index);
@@ -167,7 +167,7 @@ impl<'p> Increment<'p> {
             || (is_noted && has_written_any(&keys, cx)?)
             || !cx.tx.defer_update(&keys, &update, wait).await?
         {
-            cx.tx.txn.forget_guards(mark);
+            cx.tx.forget_guards(mark);
             return Ok(false);
         }
         if is_noted {
@@ -285,7 +285,7 @@ impl<'p> Source<'p> {
 /// SO5: a slot gets the value between two updates of a row, so the second one must read it.
 fn has_written_any(keys: &[Key], cx: &Cx<'_>) -> Result<bool> {
     for key in keys {
-        if cx.tx.txn.is_written_after(key, 0)? && !planted::on(Bug::CounterDeferredTwice) {
+        if cx.tx.txn().is_written_after(key, 0)? && !planted::on(Bug::CounterDeferredTwice) {
             return Ok(true);
         }
     }

@@ -55,7 +55,7 @@ pub(super) fn compares_keys(checks: &[Check], cx: &Cx<'_>) -> bool {
         let members = cx.session().catalog.snapshot.with_descendants(key.target);
         Some(members.iter().any(|member| member.indexes.iter().skip(1).any(is_key_index)))
     };
-    cx.tx.txn.reads_kept_snapshot()
+    cx.tx.txn().reads_kept_snapshot()
         && checks
             .chunk_by(|a, b| a.constraint == b.constraint)
             .any(|same| has_second_key(&same[0]) == Some(true))

@@ -130,7 +130,7 @@ impl<'t> Probe<'t> {
         let spans = self.index.layout.in_each_region(self.span.clone(), equal);
         cx.require_home_spans(self.table, &spans, crate::homes::Access::Read)?;
         // The entry itself is the first one at or after its key.
-        let predecessors = if cx.tx.txn.rules().checks_latest { PREDECESSORS } else { 1 };
+        let predecessors = if cx.tx.txn().rules().checks_latest { PREDECESSORS } else { 1 };
         let mut scans = Vec::new();
         for all in spans {
             if self.is_by_neighbours() {
@@ -147,7 +147,7 @@ impl<'t> Probe<'t> {
     /// Adds them to the next read ahead.
     pub fn want_scans(&self, entry: &Key, cx: &mut Cx<'_>) -> Result<()> {
         for (span, reverse, row_limit) in self.scans(entry, cx)? {
-            cx.tx.txn.want_scan(&span, &scan_options(reverse, row_limit));
+            cx.tx.want_scan(&span, &scan_options(reverse, row_limit));
         }
         Ok(())
     }
@@ -183,17 +183,17 @@ pub(crate) async fn conflict(
     while let Some((span, reverse, row_limit)) = scans.pop() {
         cx.yield_point().await?;
         // Under READ COMMITTED, new entries that do not conflict must not fail the commit.
-        let unmatched = cx.tx.txn.rules().checks_latest.then(|| probe.program()).flatten();
+        let unmatched = cx.tx.txn().rules().checks_latest.then(|| probe.program()).flatten();
         let options = ScanOptions { unmatched, ..scan_options(reverse, row_limit) };
-        cx.tx.txn.begin_check()?;
-        let keys = cx.tx.txn.scan_keys(span.clone(), options).await;
+        cx.tx.begin_check()?;
+        let keys = cx.tx.scan_keys(span.clone(), options).await;
         if let (true, Ok(found @ [.., before])) = (reverse, keys.as_deref())
             && found.len() as u64 == row_limit
         {
             // While it stays, no range that begins before it can reach this one.
-            cx.tx.txn.add_read(Span::point(before.clone()));
+            cx.tx.add_read(Span::point(before.clone()));
         }
-        cx.tx.txn.end_check();
+        cx.tx.end_check();
         let keys = keys?;
         let counted = exec_state::counters::ScanTarget::Index(table.indexes[index.position].oid);
         cx.counters().scanned(counted, 1, keys.len() as u64);

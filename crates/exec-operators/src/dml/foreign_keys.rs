@@ -533,12 +533,12 @@ async fn check_present(mut checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
 /// [`find_targets`] in an index that is newer than the kept snapshot (SI5).
 async fn find_in_present(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
     cx.tx.settle_checks().await?;
-    let statement = cx.tx.txn.mark_statement();
-    let found = match cx.tx.txn.begin_statement().and_then(|()| cx.tx.txn.work_in_present()) {
+    let statement = cx.tx.mark_statement();
+    let found = match cx.tx.begin_inner_statement().and_then(|()| cx.tx.work_in_present()) {
         Ok(()) => find_targets(checks, keys, cx).await,
         Err(error) => Err(error.into()),
     };
-    cx.tx.txn.return_to(statement);
+    cx.tx.return_to_statement(statement);
     found
 }
 
@@ -569,7 +569,8 @@ base::threshold! {
 /// The lock on so many referenced rows, unless they are too many.
 pub(super) fn lock_for_targets(count: usize, cx: &Cx<'_>) -> Option<LockOptions> {
     let are_few = count <= LOCKED_TARGETS_MAX.get()
-        || cx.tx.txn.rules().checks_latest && cx.tx.txn.locked_rows() < crate::recheck::LOCKED_ROWS_MAX.get();
+        || cx.tx.txn().rules().checks_latest
+            && cx.tx.txn().locked_rows() < crate::recheck::LOCKED_ROWS_MAX.get();
     are_few.then(|| lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx))
 }
 
@@ -619,7 +620,7 @@ pub(super) async fn lock_targets(
         return cx.tx.are_present(keys, lock).await;
     }
     // A row that the transaction has written or locked for an earlier check cannot have changed.
-    let mut is_due: Vec<bool> = keys.iter().map(|key| !cx.tx.txn.knows_presence(key)).collect();
+    let mut is_due: Vec<bool> = keys.iter().map(|key| !cx.tx.txn().knows_presence(key)).collect();
     let found = cx.tx.are_present(keys, lock).await?;
     is_due.iter_mut().zip(&found).for_each(|(is_due, is_found)| *is_due &= is_found);
     boxed(entry_rows::compare_keys(checks, keys, &is_due, cx)).await?;

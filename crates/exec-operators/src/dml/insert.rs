@@ -267,7 +267,7 @@ async fn conflicts_at_home(
 ) -> Result<bool> {
     let keys = cx.waiting(|cx| arbiter_keys(writer, row, arbiter_of(conflict), cx)).await?;
     let keys: Vec<Key> = keys.into_iter().map(|(key, _)| key).collect();
-    if cx.tx.txn.has_claimed(&keys, LockPurpose::Claim) {
+    if cx.tx.txn().has_claimed(&keys, LockPurpose::Claim) {
         // A batch of rows has claimed its keys ahead, in all regions.
         return Ok(false);
     }
@@ -285,7 +285,7 @@ async fn find_conflict(
 ) -> Result<Option<Vec<Datum>>> {
     let table = writer.table();
     let arbiter = arbiter_of(conflict);
-    let mark = cx.tx.txn.guard_mark();
+    let mark = cx.tx.txn().guard_mark();
     let mut candidates = cx.waiting(|cx| arbiter_keys(writer, row, arbiter, cx)).await?;
     if in_all_regions {
         let twins = regional_keys::arbiter_twins(&writer.layout, &candidates, cx)?;
@@ -302,7 +302,7 @@ async fn find_conflict(
         OnConflict::Update { .. } => LockPurpose::ClaimOrLock,
     };
     let locks_only_row =
-        cx.tx.txn.rules().checks_latest && purpose == LockPurpose::ClaimOrLock && !indexes.contains(&None);
+        cx.tx.txn().rules().checks_latest && purpose == LockPurpose::ClaimOrLock && !indexes.contains(&None);
     let mut is_guessed = false;
     let found = 'found: {
         if cx.tx.may_use_locks_ahead() && !super::unique::is_needed(table) {
@@ -329,7 +329,7 @@ async fn find_conflict(
     let Some(hit) = found.iter().position(Option::is_some) else { return Ok(None) };
     if !is_guessed && (locks_only_row || purpose == LockPurpose::Claim) {
         // No write depends on these keys.
-        cx.tx.txn.forget_guards(mark);
+        cx.tx.forget_guards(mark);
     }
     let value = found[hit].as_ref().ok_or_else(|| corrupt("a row that was found does not exist"))?;
     if let OnConflict::Nothing(_) = conflict {
@@ -348,7 +348,7 @@ async fn find_conflict(
             let row_key = std::slice::from_ref(&key);
             let mut values = match cx.tx.use_locks_ahead(row_key, options.with_purpose(purpose))? {
                 Some(values) => values,
-                None if cx.tx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) => {
+                None if cx.tx.txn().has_claimed(row_key, LockPurpose::ClaimOrLock) => {
                     super::boxed(claims::find(&writer.layout, row_key, &[None], (purpose, lock), cx)).await?
                 }
                 None => cx.tx.get(row_key, Read::LockingCheck(options)).await?,
@@ -365,10 +365,10 @@ async fn find_conflict(
             };
             // The row may have gone, or got another key, before it was locked.
             if locks_only_row && (value.is_none() || !cx.waiting(has_entry).await?) {
-                cx.tx.txn.forget_guards(mark);
+                cx.tx.forget_guards(mark);
                 // Or a duplicate whose check still waits has replaced it. The next look would find the same.
                 cx.tx.settle_checks().await?;
-                if looks_left <= 1 || cx.tx.txn.keeps_snapshot() {
+                if looks_left <= 1 || cx.tx.txn().keeps_snapshot() {
                     return Err(cx.tx.conflict_at(key).into());
                 }
                 return look_again(writer, row, conflict, lock, in_all_regions, looks_left - 1, cx).await;
@@ -378,7 +378,7 @@ async fn find_conflict(
     if lock == RowLock::Update {
         let key = writer.layout.row_key(&old)?;
         // A claim does not ask for a row that the transaction has written, whose lock may be a weak one.
-        if !cx.tx.txn.has_writes_in(&Span::point(key.clone())) {
+        if !cx.tx.txn().has_writes_in(&Span::point(key.clone())) {
             key_locks::note_locked(vec![key], cx);
         }
     }

@@ -44,8 +44,8 @@ impl<'p> MergeRows<'p> {
         steps: &'p [MergeStep],
         cx: &mut Cx<'_>,
     ) -> Option<Box<MergeRows<'p>>> {
-        if !cx.tx.txn.rules().rechecks_after_wait
-            || cx.tx.txn.keeps_snapshot()
+        if !cx.tx.txn().rules().rechecks_after_wait
+            || cx.tx.txn().keeps_snapshot()
             || matches!(table.kind, RelationKind::View { .. })
             || !steps.iter().any(|step| needs_lock(&step.action))
         {

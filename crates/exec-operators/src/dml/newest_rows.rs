@@ -22,7 +22,7 @@ pub(super) struct AtLevel<'p> {
 impl Operator for AtLevel<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         if let Some((plan, table, lock)) =
-            self.unopened.take().filter(|_| cx.tx.txn.rules().rechecks_after_wait)
+            self.unopened.take().filter(|_| cx.tx.txn().rules().rechecks_after_wait)
         {
             match newest_rows(plan, table, lock, cx) {
                 Ok(input) => self.input = input,

@@ -82,11 +82,11 @@ async fn read_ahead(searches: &[Search], cx: &mut Cx<'_>) -> Result<Option<Share
         return Ok(None);
     }
     cx.tx.settle_checks().await?;
-    let shared = cx.tx.txn.share_checks()?;
-    cx.tx.txn.begin_locking_check()?;
-    spans().for_each(|span| _ = cx.tx.txn.want_scan(span, &scan_options(false)));
-    cx.tx.txn.read_ahead().await;
-    cx.tx.txn.end_check();
+    let shared = cx.tx.share_checks()?;
+    cx.tx.begin_locking_check()?;
+    spans().for_each(|span| _ = cx.tx.want_scan(span, &scan_options(false)));
+    cx.tx.read_ahead().await;
+    cx.tx.end_check();
     Ok(Some(shared))
 }
 
@@ -114,10 +114,10 @@ pub(super) async fn search_ahead(all: &[UnreferencedKey], cx: &mut Cx<'_>) -> Re
             );
         }
     }
-    cx.tx.txn.begin_check()?;
-    all_scans.iter().for_each(|scan| _ = cx.tx.txn.want_scan(&scan.span, &scan.options));
-    cx.tx.txn.read_ahead().await;
-    cx.tx.txn.end_check();
+    cx.tx.begin_check()?;
+    all_scans.iter().for_each(|scan| _ = cx.tx.want_scan(&scan.span, &scan.options));
+    cx.tx.read_ahead().await;
+    cx.tx.end_check();
     Ok(Some(shared))
 }
 
@@ -227,7 +227,7 @@ impl Search {
         loop {
             // Under SERIALIZABLE a gap is a read like any other.
             let (is_tracked, mut scanned) =
-                (last_keys.is_some() && cx.tx.txn.validates_statement(), Vec::new());
+                (last_keys.is_some() && cx.tx.txn().validates_statement(), Vec::new());
             let found = boxed(self.overlapping(is_tracked, &mut scanned, cx)).await?;
             count_scans(scanned, cx);
             if lock.is_some() {
@@ -237,7 +237,7 @@ impl Search {
             }
             let keys: Vec<Key> = found.iter().map(|entry| entry.key.clone()).collect();
             let are_present = cx.tx.are_present(&keys, lock).await?;
-            let is_complete = !are_present.contains(&false) && !cx.tx.txn.validates_statement();
+            let is_complete = !are_present.contains(&false) && !cx.tx.txn().validates_statement();
             let present = found.into_iter().zip(are_present).filter(|(_, is_present)| *is_present);
             let gaps = self.left_by(present.map(|(entry, _)| entry).collect());
             if gaps.is_empty() || is_complete || last_keys.as_ref() == Some(&keys) {
@@ -274,9 +274,9 @@ impl Search {
                 let mut stream = cx.tx.scan(span.clone(), scan_options(is_tracked));
                 loop {
                     // As in PostgreSQL, a row above a kept snapshot cannot be referenced.
-                    cx.tx.txn.begin_locking_check()?;
+                    cx.tx.begin_locking_check()?;
                     let page = cx.tx.next_page(&mut stream).await;
-                    cx.tx.txn.end_check();
+                    cx.tx.end_check();
                     let Some(ScanRows::Raw(entries)) = page? else { break };
                     examined += stream.last_examined();
                     for (key, value) in entries {

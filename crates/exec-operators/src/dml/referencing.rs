@@ -286,7 +286,7 @@ async fn stored_rows(
     };
     // Under READ COMMITTED a row may have gone, or got another key, before it was locked.
     let mut is_stable =
-        !cx.tx.txn.rules().checks_latest || rows.len() == keys.len() && rows.iter().all(has_values);
+        !cx.tx.txn().rules().checks_latest || rows.len() == keys.len() && rows.iter().all(has_values);
     while !is_stable {
         let (again, now) = super::boxed(search.run(cx)).await?;
         is_stable = again == keys && now.len() == again.len();
@@ -399,7 +399,7 @@ fn scan_options(layout: &TableLayout, program: &Arc<Program>, max: usize, cx: &C
         row_limit: if max >= ALL_UNCHANGED { 0 } else { max as u64 },
         own_writes: OwnWrites::All,
         // A check mostly finds no row. Under READ COMMITTED an action locks its rows, and reads them only then.
-        table: (max == usize::MAX && !cx.tx.txn.rules().checks_latest).then(|| layout.primary.clone()),
+        table: (max == usize::MAX && !cx.tx.txn().rules().checks_latest).then(|| layout.primary.clone()),
         ..ScanOptions::default()
     }
 }
@@ -458,8 +458,8 @@ impl Search<'_> {
                 continue;
             }
             let options = scan_options(layout, &self.program, max, cx);
-            if !cx.tx.txn.rules().checks_latest {
-                cx.tx.txn.read_spans_ahead(&self.spans[at..], at.max(ahead), &options).await;
+            if !cx.tx.txn().rules().checks_latest {
+                cx.tx.read_spans_ahead(&self.spans[at..], at.max(ahead), &options).await;
             }
             let mut stream = cx.tx.scan(span.clone(), options);
             while let Some(page) = cx.tx.next_checked_page(&mut stream).await? {
@@ -469,8 +469,8 @@ impl Search<'_> {
                 cx.counters().scanned(counted, 0, stream.last_examined());
                 cx.counters().fetched(counted, batch.len());
                 let keys = batch.rows().map(|row| layout.key_of(row)).collect::<Result<Vec<Key>>>()?;
-                let found = match cx.tx.txn.rules().checks_latest
-                    && cx.tx.txn.locked_rows() <= LOCKED_ROWS_MAX.get()
+                let found = match cx.tx.txn().rules().checks_latest
+                    && cx.tx.txn().locked_rows() <= LOCKED_ROWS_MAX.get()
                 {
                     true => {
                         let found = cx.tx.get(&keys, Read::LockingCheck(lock)).await?;
@@ -479,9 +479,9 @@ impl Search<'_> {
                         }
                         found
                     }
-                    false if max == usize::MAX && cx.tx.txn.keeps_snapshot() => {
+                    false if max == usize::MAX && cx.tx.txn().keeps_snapshot() => {
                         let found = cx.tx.get(&keys, Read::ConstraintCheck).await?;
-                        cx.tx.txn.require_snapshot_versions(&keys).await?;
+                        cx.tx.require_snapshot_versions(&keys).await?;
                         found
                     }
                     false => cx.tx.get(&keys, Read::ConstraintCheck).await?,

@@ -97,9 +97,9 @@ pub(super) async fn twins_to_check(
             if writer.is_filling() { vec![false; keys.len()] } else { index.mark(random, &keys, cx).await? };
         for (RowKey { key, source, .. }, is_new) in keys.into_iter().zip(are_new) {
             let mut others = twins(key, index.regions);
-            others.retain(|twin| !is_new || cx.tx.txn.has_writes_in(&Span::point(twin.clone())));
+            others.retain(|twin| !is_new || cx.tx.txn().has_writes_in(&Span::point(twin.clone())));
             cx.require_home(index.table, &others, Access::Write)?;
-            others.retain(|twin| !(may_assume && cx.tx.txn.assume_absent(twin)));
+            others.retain(|twin| !(may_assume && cx.tx.assume_absent(twin)));
             further.add(others, source);
         }
     }
@@ -197,7 +197,7 @@ impl<'l> UniqueIndex<'l> {
     async fn mark(&self, random: &[usize], keys: &[RowKey<'_>], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
         if let Some(ordinal) = self.random_column() {
             // The client of a retry may have seen the values.
-            let are_new = random.contains(&ordinal) && cx.tx.txn.is_first_attempt();
+            let are_new = random.contains(&ordinal) && cx.tx.txn().is_first_attempt();
             self.mark_random(ordinal, are_new, keys, cx)?;
             return Ok(vec![are_new; keys.len()]);
         }
@@ -225,7 +225,7 @@ impl<'l> UniqueIndex<'l> {
                 continue;
             };
             if are_new {
-                cx.tx.txn.add_read(Span::point(marker));
+                cx.tx.add_read(Span::point(marker));
             } else if !planted::on(Bug::RandomKeyUnguarded) {
                 self.regions.iter().try_for_each(|region| cx.tx.delete(in_region(&marker, region)))?;
             }
@@ -262,7 +262,7 @@ impl<'l> UniqueIndex<'l> {
         for (at, RowKey { key, row, .. }) in keys.iter().enumerate() {
             let Some(value) = row[ordinal].as_i64() else { continue };
             let Some(marker) = serial_marker(key, self.id, value) else { continue };
-            if !node.sequences.fresh.take(sequence, value, cx.tx.txn.age()) {
+            if !node.sequences.fresh.take(sequence, value, cx.tx.txn().age()) {
                 stale.insert(marker);
             } else if may_survey && node.was_unused(self.table, (self.id, self.layout), value).await? {
                 fresh.entry(marker).or_default().push(at);

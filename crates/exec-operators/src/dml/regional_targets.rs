@@ -171,7 +171,7 @@ pub(super) fn successors(
     cx: &Cx<'_>,
 ) -> Vec<Key> {
     let mut keys = open_regions(target, key).map(|regions| twins(&entry, regions)).unwrap_or_default();
-    keys.retain(|twin| cx.tx.txn.has_writes_in(&Span::point(twin.clone())));
+    keys.retain(|twin| cx.tx.txn().has_writes_in(&Span::point(twin.clone())));
     keys.push(entry);
     keys
 }

@@ -57,7 +57,7 @@ impl<'p> TargetScan<'p> {
         }
         let table = &self.plan.table;
         let layout = cx.layout(table)?;
-        let has_writes = || layout.primary.spans().iter().any(|span| cx.tx.txn.has_writes_in(span));
+        let has_writes = || layout.primary.spans().iter().any(|span| cx.tx.txn().has_writes_in(span));
         let is_sent = |filter| pushdown::fold(filter, &cx.eval()).is_ok_and(|it| it.is_immutable());
         let filters_there = catalog::layout::is_primary_index(table, self.plan.index)
             && self.plan.search.is_none()

@@ -142,7 +142,7 @@ pub(crate) async fn check_deferred(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Res
     let now = cx.session().catalog.snapshot.table_by_id(pending.table.id);
     if now.is_some_and(|now| now.storage_id == pending.table.storage_id && now.index(pending.index).is_some())
     {
-        match cx.tx.txn.rules().checks_latest {
+        match cx.tx.txn().rules().checks_latest {
             true => super::boxed(check_waiting(pending, cx)).await?,
             false => check(pending, cx).await?,
         }
@@ -222,7 +222,7 @@ type RowKey = (Key, Vec<Datum>);
 fn may_go_together(keys: &[RowKey], cx: &Cx<'_>) -> bool {
     keys.len() > 1
         && cx.tx.may_batch_far_reads()
-        && keys.iter().any(|(key, _)| cx.tx.txn.is_led_elsewhere(key))
+        && keys.iter().any(|(key, _)| cx.tx.txn().is_led_elsewhere(key))
 }
 
 /// [`check_key`] for each, with one round trip for all (W8).
@@ -232,13 +232,13 @@ async fn check_together(
     keys: &[RowKey],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
-    let shared = may_go_together(keys, cx).then(|| cx.tx.txn.share_checks()).transpose()?;
+    let shared = may_go_together(keys, cx).then(|| cx.tx.share_checks()).transpose()?;
     if shared.is_some() {
-        cx.tx.txn.begin_check()?;
+        cx.tx.begin_check()?;
         // The check of a key meets its error again.
         keys.iter().for_each(|(key, _)| _ = want_scans(table, index, key, cx));
-        cx.tx.txn.read_ahead().await;
-        cx.tx.txn.end_check();
+        cx.tx.read_ahead().await;
+        cx.tx.end_check();
     }
     for (key, row) in keys {
         super::boxed(check_key(table, index, key, row, cx)).await?;
@@ -332,7 +332,7 @@ async fn check_key_waiting(
 ) -> Result<()> {
     let own = Announcement::new(table, index, key)?;
     let announcing = claims::announce(&own.key, own.span.clone(), cx).await;
-    let checks_latest = cx.tx.txn.rules().checks_latest;
+    let checks_latest = cx.tx.txn().rules().checks_latest;
     let others = if checks_latest {
         // Before the scan, which would miss a rival that commits between the two.
         announcing.await
@@ -406,7 +406,7 @@ pub(crate) async fn equal_entries(
         if arbiter.is_none_or(|wanted| wanted == index.id)
             && let Some(key) = prefix(&layout.table, index, row, cx).await?
         {
-            if cx.tx.txn.rules().checks_latest {
+            if cx.tx.txn().rules().checks_latest {
                 cx.state.triggers.arbiters.push(key.clone());
             }
             if layout.table.indexes[index.position].is_exclusion() {

@@ -76,7 +76,7 @@ pub(super) async fn targets(
         keys.push(key);
         out.push(row);
     }
-    if cx.tx.txn.rules().rechecks_after_wait {
+    if cx.tx.txn().rules().rechecks_after_wait {
         // They are locked.
         return Ok(out);
     }

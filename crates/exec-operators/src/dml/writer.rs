@@ -334,7 +334,7 @@ impl RowWriter {
         }
         uniques.retain(|unique| unique.0.is_some() || self.may_be_taken(key(unique)));
         if !self.random.is_empty() {
-            uniques.retain(|unique| !(self.has_random_key(unique.0) && cx.tx.txn.assume_absent(key(unique))));
+            uniques.retain(|unique| !(self.has_random_key(unique.0) && cx.tx.assume_absent(key(unique))));
         }
         checked.keys.extend(uniques.iter().map(|unique| key(unique).clone()));
         checked.sources.extend(uniques.iter().map(|&(index, row, _)| KeySource { row, index }));

@@ -34,10 +34,10 @@ pub(crate) fn call<'a>(cx: &'a mut Cx<'_>) -> BoxFuture<'a, Result<()>> {
         let recorded = cx.session().recorded.clone();
         let (call, _) = recorded.take_pending_call().unwrap_or_default();
         let (name, args) = call.split_first().ok_or_else(|| Error::internal("no call is pending"))?;
-        let (function, guards) = (name.as_str().unwrap_or_default(), cx.tx.txn.guard_mark());
+        let (function, guards) = (name.as_str().unwrap_or_default(), cx.tx.txn().guard_mark());
         let result = Call { cx: &mut *cx, name: function, args }.run().await;
-        if READERS.contains(&function) && cx.tx.txn.reads_kept_snapshot() {
-            cx.tx.txn.forget_guards(guards);
+        if READERS.contains(&function) && cx.tx.txn().reads_kept_snapshot() {
+            cx.tx.forget_guards(guards);
         }
         let result = result?;
         recorded.note_called(name.clone(), Arc::from([result]));
@@ -149,7 +149,7 @@ impl<'a> Call<'a, '_> {
             let mut tx = Tx::begin(&self.cx.node.catalog, &self.cx.state.memory, None, ReadsAt::Now).await?;
             let storage = tx.catalog.large_object_storage(session.shared.database);
             let present = Store { tx: &mut tx, storage }.find(oid).await?;
-            tx.txn.commit_read_only();
+            tx.commit_read_only();
             is_allowed = present.as_ref().map_or(user.has_role(object.owner), allows);
         }
         if is_allowed { Ok(object) } else { Err(object.denied()) }

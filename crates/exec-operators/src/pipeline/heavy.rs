@@ -23,7 +23,7 @@ pub(super) async fn is_near(span: &Span, cx: &mut Cx<'_>) -> Result<bool> {
     let mut key = span.start.clone();
     while key < span.end {
         let nothing = Span::new(key.next(), key.next().next());
-        cx.tx.txn.scan_keys(nothing, ScanOptions { untracked: true, ..ScanOptions::default() }).await?;
+        cx.tx.scan_keys(nothing, ScanOptions { untracked: true, ..ScanOptions::default() }).await?;
         if cx.tx.is_far(&key, &key) {
             return Ok(false);
         }

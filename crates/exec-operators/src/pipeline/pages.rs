@@ -142,7 +142,7 @@ impl Pages {
                     let later = self.spans.as_slice();
                     let later = &later[..later.len().min(LONG_SPANS.get() - 1)];
                     let spans = [std::slice::from_ref(&span), later].concat();
-                    cx.tx.txn.scan_ahead(spans, &self.options).await;
+                    cx.tx.scan_ahead(spans, &self.options).await;
                 }
                 // At this node a batch saves nothing. It has one thread, and the transaction would encode the tables.
                 if (self.is_far || cx.state.dry_run.is_some())
@@ -150,7 +150,7 @@ impl Pages {
                     && !self.is_parallel
                     && want_spans(&mut self.window, &span, self.spans.as_slice(), &self.options, cx)
                 {
-                    cx.tx.txn.read_ahead().await;
+                    cx.tx.read_ahead().await;
                 }
                 self.stream = Some(cx.tx.scan(span, self.options.clone()));
             }

@@ -141,7 +141,7 @@ impl Lookup {
 
     /// Whether a row that it has waited for may no longer be the one that it looks for.
     pub fn may_need_recheck(&self, cx: &Cx<'_>) -> bool {
-        cx.tx.txn.rules().rechecks_after_wait && !is_by_key(&self.scan)
+        cx.tx.txn().rules().rechecks_after_wait && !is_by_key(&self.scan)
     }
 
     /// The key in its index. `None` if no row can have it.
@@ -220,7 +220,7 @@ impl Lookup {
         let mut values = match lock {
             None => boxed(get_rows(self.path, keys, cx)).await?,
             // A row that has moved no longer has the one key that the statement names.
-            Some(lock) if cx.tx.txn.rules().rechecks_after_wait => {
+            Some(lock) if cx.tx.txn().rules().rechecks_after_wait => {
                 cx.tx.lock_newest(keys, lock, false, &mut Vec::new()).await?
             }
             Some(lock) => cx.tx.get(keys, Read::Lock(lock)).await?,

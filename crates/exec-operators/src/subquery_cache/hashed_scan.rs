@@ -109,9 +109,9 @@ impl Operator for HashedScan<'_> {
             };
             match source {
                 Source::Table(scan) => {
-                    let before = cx.tx.txn.rows_read();
+                    let before = cx.tx.txn().rows_read();
                     let batch = scan.next(cx).await;
-                    let read = cx.tx.txn.rows_read().saturating_sub(before);
+                    let read = cx.tx.txn().rows_read().saturating_sub(before);
                     let history = cx.state.subqueries.scans.entry(node_id(self.plan));
                     if let ScanHistory::Read(total) = history.or_insert(ScanHistory::Read(0)) {
                         *total += read;

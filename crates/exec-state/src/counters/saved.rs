@@ -144,7 +144,7 @@ impl Node {
     pub(super) async fn saved_counters(&self, scope: Option<u32>) -> Result<Vec<SavedCounts>> {
         let (mut tx, _) = self.read_now().await?;
         let mut saved = Vec::new();
-        for (key, value) in tx.txn.scan_now(keys::all_counters(scope)).await? {
+        for (key, value) in tx.system_keys().scan_now(keys::all_counters(scope)).await? {
             let (scope, node, id) =
                 keys::counters_owner(&key).ok_or_else(|| corrupt("counters have an invalid key"))?;
             saved.extend(decode(&value).map(|counts| SavedCounts { scope, node, id, counts }));
@@ -159,7 +159,7 @@ impl Node {
         let (mut tx, _) = self.read_now().await?;
         // The keys are ordered by node, so the last one bounds the ids of the nodes, also of those that have left.
         let last_only = ScanOptions { reverse: true, row_limit: 1, ..ScanOptions::default() };
-        let last = tx.txn.scan_keys(keys::all_counters(Some(scope)), last_only).await?;
+        let last = tx.scan_keys(keys::all_counters(Some(scope)), last_only).await?;
         let Some((_, last_node, _)) = last.first().and_then(keys::counters_owner) else {
             return Ok(Vec::new());
         };

@@ -161,7 +161,7 @@ impl Tx {
     /// Whether the storage of a database has anything of idempotency keys.
     pub async fn has_idempotency_keys(&mut self, storage: u32) -> Result<bool> {
         let options = ScanOptions { row_limit: 1, ..ScanOptions::default() };
-        Ok(!self.txn.scan_keys(catalog::idempotency::span(storage), options).await?.is_empty())
+        Ok(!self.scan_keys(catalog::idempotency::span(storage), options).await?.is_empty())
     }
 }
 

@@ -132,7 +132,7 @@ impl SessionLimits {
     /// Waits before a statement of the client that is no transaction control.
     pub fn before_statement<'a>(&'a self, kind: StatementKind, tx: Option<&Tx>) -> BoxFuture<'a, ()> {
         use StatementKind::{Delete, Insert, Merge, Select, Session, Show, Update};
-        let has_writes = tx.is_some_and(|tx| tx.txn.has_writes());
+        let has_writes = tx.is_some_and(|tx| tx.txn().has_writes());
         let has_locks = has_writes || tx.is_some_and(Tx::has_locks);
         let writes = matches!(kind, Insert | Update | Delete | Merge);
         let mut state = self.state.lock();
@@ -165,7 +165,7 @@ impl SessionLimits {
         Box::pin(async move {
             self.payer.change(|terms| terms.is_committing = true);
             let mut committing = Committing { payer: self.payer.clone(), rooms: Vec::new() };
-            let (age, bytes) = (tx.txn.age(), tx.txn.written_bytes());
+            let (age, bytes) = (tx.txn().age(), tx.txn().written_bytes());
             let (limits, has_waited, only_deletes, paid) = {
                 let mut state = self.state.lock();
                 let paid = if state.paid.0 == age { state.paid.1 } else { 0 };
@@ -175,7 +175,7 @@ impl SessionLimits {
                 let jobs: Vec<_> = tx.effects.online.builds.iter().map(|build| build.job.clone()).collect();
                 let defined = definitions::added_bytes(tx);
                 let built = storage::built_bytes(node, &jobs).await?;
-                let added = storage::added_bytes(&mut tx.txn).await? + defined + built;
+                let added = storage::added_bytes(tx.txn()).await? + defined + built;
                 if added > 0 {
                     for limit in &limits {
                         committing.rooms.extend(storage::take_room(node, limit, added, only_deletes).await?);

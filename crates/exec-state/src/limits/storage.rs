@@ -65,7 +65,7 @@ pub(super) struct Room {
 }
 
 /// The size of the rows and index entries that a transaction inserts or replaces.
-pub(super) async fn added_bytes(txn: &mut Transaction) -> Result<u64> {
+pub(super) async fn added_bytes(txn: &Transaction) -> Result<u64> {
     let (rows, mut bytes) = (keys::all_rows(), 0);
     let mut writes = txn.writes_in(&rows);
     while let Some((key, value)) = writes.next().map_err(|error| from_txn(&error))? {
@@ -215,7 +215,9 @@ async fn measure(node: &Node, limit: &Limit, count_above: u64) -> Result<(u64, b
         if total <= count_above || estimate == 0 || Instant::now() >= deadline {
             break;
         }
-        if let Ok(Some(counted)) = tokio::time::timeout_at(deadline, count(&mut present.txn, span)).await {
+        if let Ok(Some(counted)) =
+            tokio::time::timeout_at(deadline, count(present.uncounted_scans(), span)).await
+        {
             total = total - estimate + counted;
         }
     }

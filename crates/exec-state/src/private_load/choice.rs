@@ -29,7 +29,7 @@ pub(super) async fn tables(
     database: DescriptorId,
     tx: &mut Tx,
 ) -> Result<Vec<Arc<TableDescriptor>>> {
-    let storages = written_storages(&mut tx.txn).await?;
+    let storages = written_storages(tx.txn()).await?;
     let written: Vec<Arc<TableDescriptor>> =
         tx.catalog.tables(database).filter(|table| storages.contains(&table.storage_id)).cloned().collect();
     let (mut present, _) = node.read_now().await?;
@@ -41,8 +41,8 @@ pub(super) async fn tables(
         if tx.orders_changes(&table) {
             continue;
         }
-        let bytes = count_bytes(&mut tx.txn, table.spans().to_vec(), bytes_min).await?;
-        if bytes >= bytes_min / TABLE_SHARE && is_vacant(node, &mut present.txn, &table).await? {
+        let bytes = count_bytes(tx.txn(), table.spans().to_vec(), bytes_min).await?;
+        if bytes >= bytes_min / TABLE_SHARE && is_vacant(node, present.uncounted_scans(), &table).await? {
             total_bytes += bytes;
             chosen.push(table);
         }
@@ -52,7 +52,7 @@ pub(super) async fn tables(
     }
     if !tx.has_ddl() || !locks::needed(tx, &chosen).is_empty() {
         let others = gaps(omitted_spans(tx, &chosen));
-        if count_bytes(&mut tx.txn, others, OTHER_BYTES_MAX.get()).await? >= OTHER_BYTES_MAX.get() {
+        if count_bytes(tx.txn(), others, OTHER_BYTES_MAX.get()).await? >= OTHER_BYTES_MAX.get() {
             chosen.clear();
         }
     }
@@ -85,11 +85,7 @@ pub(super) async fn is_vacant(
 /// Takes the rows of the loaded tables out of the commit.
 pub(super) fn omit_rows(tx: &mut Tx, loaded: &[Arc<TableDescriptor>]) {
     let spans = omitted_spans(tx, loaded);
-    // PV4 takes the place of the claims in loaded tables, but not of those in dropped storage.
-    for span in &tx.effects.discarded {
-        tx.txn.guard_claims_in(span);
-    }
-    tx.txn.omit_writes(spans);
+    tx.omit_loaded_writes(spans);
 }
 
 fn omitted_spans(tx: &Tx, loaded: &[Arc<TableDescriptor>]) -> Vec<Span> {
@@ -117,7 +113,7 @@ fn gaps(mut spans: Vec<Span>) -> Vec<Span> {
 }
 
 /// It skips from one storage to the next.
-async fn written_storages(txn: &mut Transaction) -> Result<BTreeSet<u32>> {
+async fn written_storages(txn: &Transaction) -> Result<BTreeSet<u32>> {
     let mut storages = BTreeSet::new();
     let mut rest = keys::all_rows();
     loop {
@@ -132,7 +128,7 @@ async fn written_storages(txn: &mut Transaction) -> Result<BTreeSet<u32>> {
 }
 
 /// The size of the writes in some spans. It stops counting at `bytes_max`.
-async fn count_bytes(txn: &mut Transaction, spans: Vec<Span>, bytes_max: u64) -> Result<u64> {
+async fn count_bytes(txn: &Transaction, spans: Vec<Span>, bytes_max: u64) -> Result<u64> {
     let mut bytes = 0;
     for span in spans {
         let mut writes = txn.writes_in(&span);

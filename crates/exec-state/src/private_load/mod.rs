@@ -67,7 +67,7 @@ impl LoadCounters {
 impl PrivateLoad {
     /// Whether a transaction has written enough for [`PrivateLoad::fill`].
     pub fn is_worthwhile(tx: &mut Tx) -> bool {
-        tx.txn.written_bytes() >= PrivateLoad::bytes_min()
+        tx.txn().written_bytes() >= PrivateLoad::bytes_min()
     }
 
     /// The size of the smallest load.
@@ -121,14 +121,15 @@ impl PrivateLoad {
             return Ok(None);
         }
         let zones = storage::zones_of(&tables, &tx.catalog);
-        if !zones.is_empty() && tx.txn.has_read_across(&Span::new(keys::descriptor(id), keys::first_row())) {
+        if !zones.is_empty() && tx.txn().has_read_across(&Span::new(keys::descriptor(id), keys::first_row()))
+        {
             // Its own reservation would change these keys of the catalog.
             return Ok(None);
         }
         let mut storage = PrivateStorage::reserve(node, id, &tables, zones).await?;
         for table in &tables {
             let zone = tx.catalog.zone(table.old.id, &node.config.zone, 0);
-            let loaded = table.load(&mut tx.txn, storage.next_loader(zone.range_max_bytes / 2)).await;
+            let loaded = table.load(tx.txn(), storage.next_loader(zone.range_max_bytes / 2)).await;
             loaded.map_err(|error| match error {
                 LoadError::Failed(error) => from_txn(&error),
                 LoadError::Duplicate(_) => corrupt("the private storage of a load is not empty"),
@@ -138,12 +139,12 @@ impl PrivateLoad {
         let (mut present, _) = node.read_now().await?;
         for table in &tables {
             if !planted::on(Bug::LoadHidesRows)
-                && !choice::is_vacant(node, &mut present.txn, &table.old).await?
+                && !choice::is_vacant(node, present.uncounted_scans(), &table.old).await?
             {
                 return Ok(None);
             }
         }
-        storage::require_record(&mut present.txn, id).await.map_err(|error| from_txn(&error))?;
+        storage::require_record(present.system_keys(), id).await.map_err(|error| from_txn(&error))?;
         Ok(Some(PrivateLoad { tables, storage, locks, checked_ts: present.read_ts() }))
     }
 
@@ -183,7 +184,7 @@ impl PrivateLoad {
             for (old, new) in old.iter().zip(published) {
                 for span in old.spans().iter() {
                     // PV4
-                    tx.txn.require_unchanged(span.clone(), self.checked_ts);
+                    tx.for_commit().require_unchanged(span.clone(), self.checked_ts);
                     tx.effects.discarded.push(span);
                 }
                 shared.counters.move_rows(old, &new, node.now());
@@ -192,13 +193,13 @@ impl PrivateLoad {
             }
             // PV5
             let record = keys::private_load(self.storage.id);
-            tx.txn.require_unchanged(Span::point(record.clone()), self.checked_ts);
+            tx.for_commit().require_unchanged(Span::point(record.clone()), self.checked_ts);
             if !planted::on(Bug::LoadKeepsRecord) {
                 tx.delete(record)?;
             }
             tx.remove(self.storage.id)?;
             // PV6
-            tx.txn.forget_pause();
+            tx.for_commit().forget_pause();
             tx.effects.private_storage = Some(self.storage.into_committing());
             self.locks.keep();
             Ok(())
@@ -210,7 +211,7 @@ impl LoadedTable {
     /// Copies the final values of its indexes from the write buffer. The keys of a dropped index stay behind.
     async fn load(
         &self,
-        txn: &mut txn::Transaction,
+        txn: &txn::Transaction,
         loader: &mut txn::Loader,
     ) -> std::result::Result<(), LoadError> {
         let mut spans: Vec<Span> = Vec::new();
@@ -247,5 +248,5 @@ impl LoadedTable {
 fn would_conflict_with_itself(tx: &mut Tx, id: DescriptorId, tables: &[LoadedTable]) -> bool {
     let record = Span::point(keys::private_load(id));
     let mut written = tables.iter().flat_map(|table| table.new.spans().iter()).chain([record]);
-    written.any(|span| tx.txn.has_read_across(&span))
+    written.any(|span| tx.txn().has_read_across(&span))
 }

@@ -176,7 +176,7 @@ pub(crate) fn release_former_places(node: &Arc<Node>) -> BoxFuture<'_, Result<()
         }
         let mut tx = Tx::begin(&node.catalog, &node.memory, None, ReadsAt::Now).await?;
         let mut cleared = dropped_databases(&tx.catalog);
-        for (_, record) in tx.txn.scan_now(keys::all_garbage()).await? {
+        for (_, record) in tx.system_keys().scan_now(keys::all_garbage()).await? {
             let spans = Record::read(&record)?.spans();
             if let Some((database, _)) =
                 spans.first().and_then(|span| RegionPlace::of_key(span.start.as_bytes()))

@@ -168,7 +168,7 @@ impl Node {
                 return Ok(true);
             }
             let (roll, read_ts) = self.ids.roll.at(None).await?;
-            tx.txn.add_later_read(Span::point(keys::gateway_roll()), &self.catalog.version, read_ts);
+            tx.for_commit().add_later_read(Span::point(keys::gateway_roll()), &self.catalog.version, read_ts);
             let Some(Member { admission, .. }) = self.member_of(&roll) else { return Ok(roll.is_empty()) };
             let drawn_ts = time_below(id).min(read_ts);
             let known = *self.ids.admitted.lock();

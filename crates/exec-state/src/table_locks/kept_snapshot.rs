@@ -33,7 +33,7 @@ impl Locker<'_> {
                 let spans = barriers::guard_spans(*table, owner);
                 self.tx.note_guard(*table, &spans);
                 for span in spans {
-                    self.tx.txn.add_later_read(span, &self.node.catalog.version, free_ts);
+                    self.tx.for_commit().add_later_read(span, &self.node.catalog.version, free_ts);
                 }
             }
             Ok(true)

@@ -36,7 +36,7 @@ impl Locker<'_> {
     /// 55P03 or 40P01. 40001 if the snapshot has to move and cannot, or a kept one has the rows in another storage.
     pub async fn lock_late(&mut self, weak: &WeakLocks, used: &Snapshot) -> Result<bool> {
         self.tx.follow_catalog().await?;
-        if !self.tx.txn.rules().validates_reads {
+        if !self.tx.txn().rules().validates_reads {
             self.lock_beside_snapshot(weak).await?;
         } else if let Some(noted) = self.begin_weak(weak, true) {
             self.finish_weak(weak, noted, Wait::Block, true).await?;

@@ -95,7 +95,7 @@ impl Locker<'_> {
             match fence {
                 Fence::Explicit => self.catch_up_if_valid().await?,
                 // This lock only stands for row locks.
-                _ if self.tx.txn.keeps_snapshot() && matches!(wait, Wait::Drain(_)) => {}
+                _ if self.tx.txn().keeps_snapshot() && matches!(wait, Wait::Drain(_)) => {}
                 _ => self.tx.catch_up().await?,
             }
             self.tx.follow_catalog().await?;
@@ -228,7 +228,7 @@ impl Locker<'_> {
             }
         }
         for barrier in own {
-            self.tx.txn.add_read_with(barriers::span(barrier), &self.node.catalog.version);
+            self.tx.for_commit().add_read_with(barriers::span(barrier), &self.node.catalog.version);
         }
         Ok(())
     }
@@ -240,7 +240,7 @@ impl Locker<'_> {
         let is_open =
             |(table, mode): &&(u32, Mode)| needs_guard(*mode) && !self.tx.table_locks.guarded.contains(table);
         let open: Vec<(u32, Mode)> = locks.iter().filter(is_open).copied().collect();
-        if self.tx.txn.keeps_snapshot() && !open.is_empty() {
+        if self.tx.txn().keeps_snapshot() && !open.is_empty() {
             return self.guard_in_present(&open, options).await;
         }
         let mut is_present = false;
@@ -291,13 +291,13 @@ impl Locker<'_> {
 
     async fn move_or_conflict(&mut self) -> Result<()> {
         let before = self.tx.read_ts();
-        self.tx.txn.catch_up().await?;
+        self.tx.catch_up_unless_kept().await?;
         if self.tx.read_ts() == before { Err(serialization_failure()) } else { Ok(()) }
     }
 
     /// After a strong lock of another transaction on one of these tables has ended.
     async fn follow_strong_lock(&mut self, weak: &WeakLocks) -> Result<()> {
-        self.tx.txn.end_shared_snapshot();
+        self.tx.end_shared_snapshot();
         if self.tx.reads.is_watched && weak.guards.is_empty() {
             return Ok(());
         }
@@ -308,11 +308,11 @@ impl Locker<'_> {
     /// Moves the snapshot to the present, unless something that the transaction has read has changed. It can still
     /// commit then if it only reads.
     async fn catch_up_if_valid(&mut self) -> Result<()> {
-        if self.tx.txn.reads_kept_snapshot() && self.shared.is_read_only() {
+        if self.tx.txn().reads_kept_snapshot() && self.shared.is_read_only() {
             return Ok(());
         }
         match self.tx.catch_up().await {
-            Err(error) if is_retryable(&error) && !self.tx.txn.reads_kept_snapshot() => Ok(()),
+            Err(error) if is_retryable(&error) && !self.tx.txn().reads_kept_snapshot() => Ok(()),
             moved => moved,
         }
     }

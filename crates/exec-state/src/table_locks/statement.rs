@@ -130,7 +130,7 @@ impl WeakLocks {
     /// that has got another storage (SI5), so it locks all partitions from the start.
     #[inline]
     pub fn at_level_of(&self, tx: &Tx, shared: &SessionShared) -> &WeakLocks {
-        if self.late.is_empty() || !tx.txn.keeps_snapshot() {
+        if self.late.is_empty() || !tx.txn().keeps_snapshot() {
             return self;
         }
         self.with_partitions.get_or_init(|| {

@@ -167,7 +167,7 @@ impl<'a> Frame<'a> {
         }
         let saved = session.take_settings_of(routine)?;
         let (tx, _) = session.parts()?;
-        let (caller, savepoints) = (Some(tx.txn.mark_statement()), tx.savepoints.len());
+        let (caller, savepoints) = (Some(tx.mark_statement()), tx.savepoints.len());
         let nesting = Nesting {
             depth: session.nesting.depth + 1,
             routine: session.nesting.routine.filter(|_| routine.id.0 == 0).or(Some(routine.id)),
@@ -242,7 +242,7 @@ impl<'a> Frame<'a> {
             prepared,
             bound,
             kind,
-            txn: self.session.parts()?.0.txn.id(),
+            txn: self.session.parts()?.0.txn().id(),
             is_pinned: false,
         })
     }
@@ -255,7 +255,8 @@ impl<'a> Frame<'a> {
             || (!planned.is_pinned || known == BoundVersions { settings: known.settings, ..versions })
                 && self.session.still_holds(&planned.bound, versions))
             && !matches!(planned.kind, StatementKind::Fetch | StatementKind::Ddl(_))
-            && (versions.local == 0 || self.session.tx.as_ref().is_some_and(|tx| tx.txn.id() == planned.txn))
+            && (versions.local == 0
+                || self.session.tx.as_ref().is_some_and(|tx| tx.txn().id() == planned.txn))
     }
 
     /// Whether it was called so that it can end the transaction.
@@ -314,19 +315,19 @@ impl<'a> Frame<'a> {
     async fn open(&mut self, planned: &PlannedStatement, portal: &mut Portal) -> Result<Option<Completion>> {
         self.check_allowed(planned)?;
         self.yield_point().await?;
-        if let Some(tx) = self.session.tx.as_mut().filter(|tx| tx.txn.has_old_locks_ahead()) {
-            tx.txn.end_locks_ahead().await;
+        if let Some(tx) = self.session.tx.as_mut().filter(|tx| tx.txn().has_old_locks_ahead()) {
+            tx.end_locks_ahead().await;
         }
         // Other statements than queries have savepoints and transactions of their own.
         let suspended = if planned.bound.query.is_none() { self.suspend_checks().await? } else { None };
         if planned.bound.query.is_none() {
-            self.session.parts()?.0.txn.end_shared_snapshot();
+            self.session.parts()?.0.end_shared_snapshot();
         }
         if self.checks_before_snapshot(|catalog| planned.may_read(catalog)) {
             self.session.parts()?.0.settle_checks().await?;
         }
         self.begin_statement()?;
-        if self.volatile && !self.session.parts()?.0.txn.rules().moves_snapshot() {
+        if self.volatile && !self.session.parts()?.0.txn().rules().moves_snapshot() {
             Box::pin(self.follow_snapshot(planned)).await?;
         }
         let may_commit = self.session.nesting.may_commit;
@@ -406,9 +407,8 @@ impl<'a> Frame<'a> {
     fn begin_statement(&mut self) -> Result<()> {
         let (tx, _) = self.session.parts()?;
         match self.caller.filter(|_| !self.volatile) {
-            Some(mark) => tx.txn.resume_statement(mark),
-            None if tx.txn.has_shared_snapshot() => tx.txn.begin_sharing_statement(),
-            None => tx.begin_statement()?,
+            Some(mark) => tx.resume_statement(mark),
+            None => tx.begin_routine_statement()?,
         }
         Ok(())
     }
@@ -699,7 +699,7 @@ impl Drop for Frame<'_> {
         if let (Some(mark), Some(tx)) = (self.caller, &mut self.session.tx)
             && !self.session.nesting.may_commit
         {
-            tx.txn.return_to(mark);
+            tx.return_to_statement(mark);
         }
     }
 }

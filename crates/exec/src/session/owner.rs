@@ -99,7 +99,7 @@ impl OwnerSession {
                 return Ok(false);
             }
             tx.add_table_reads(&[(root, 0)]);
-            saver.save_in(&mut tx.txn, checkpoint).await.map_err(|error| from_txn(&error))?;
+            saver.save_in(tx.system_keys(), checkpoint).await.map_err(|error| from_txn(&error))?;
             self.run("COMMIT", Vec::new()).await.map(|_| true)
         })
     }

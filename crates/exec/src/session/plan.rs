@@ -156,7 +156,7 @@ impl Session {
         let may_move = self.block == Block::Explicit && unknown.contains(&code);
         let Some(tx) = self.tx.as_mut().filter(|_| may_move) else { return Ok(false) };
         let before = tx.catalog.version;
-        match tx.txn.reads_kept_snapshot() {
+        match tx.txn().reads_kept_snapshot() {
             true => tx.take_present_catalog().await?,
             false => tx.catch_up_if_possible().await?,
         }

@@ -410,7 +410,7 @@ impl Portal {
         if let (Some(mark), Progress::Open(rows), Some(tx)) = (self.sees, &self.progress, tx)
             && rows.is_running()
         {
-            tx.txn.resume_statement(mark);
+            tx.resume_statement(mark);
         }
     }
 
@@ -419,7 +419,7 @@ impl Portal {
         if let (None, Progress::Open(rows), Some(tx)) = (self.sees, &self.progress, tx)
             && rows.is_running()
         {
-            self.sees = Some(tx.txn.mark_statement());
+            self.sees = Some(tx.mark_statement());
         }
     }
 

@@ -108,7 +108,7 @@ impl ReplicaSession {
     /// # Errors
     /// If there is none.
     pub fn txn(&mut self) -> Result<&mut Transaction> {
-        Ok(&mut self.0.0.parts()?.0.txn)
+        Ok(self.0.0.parts()?.0.system_keys())
     }
 
     /// Shows the first copy of a table in pg_stat_progress_copy.

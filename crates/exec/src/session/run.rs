@@ -131,7 +131,7 @@ impl Session {
         if !matches!(result, Ok(Completion::CopyIn)) {
             self.shared.cancel.end();
             if let Some(tx) = self.tx.as_mut().filter(|_| self.block == Block::Explicit) {
-                tx.txn.note_pause();
+                tx.for_commit().note_pause();
                 if let Some(fencing) = tx.fence_exported_snapshot() {
                     fencing.await;
                 }
@@ -337,7 +337,7 @@ impl Session {
             }
             if let Some(tx) = &mut self.tx {
                 match portal.sees {
-                    Some(mark) => tx.txn.resume_statement(mark),
+                    Some(mark) => tx.resume_statement(mark),
                     None => tx.begin_statement()?,
                 }
                 if kind == StatementKind::Declare && !self.autocommit {
@@ -404,7 +404,7 @@ impl Session {
         let Some(query) = bound.query.clone() else {
             let watched = self.watch_command(&portal.prepared);
             let completion = self.utility(portal, kind, &bound, run, output).await;
-            self.tx.iter_mut().for_each(|tx| tx.txn.return_to_kept_snapshot());
+            self.tx.iter_mut().for_each(|tx| tx.return_to_kept_snapshot());
             let completion = completion.map_err(|error| match &portal.prepared.parsed {
                 Some(parsed) => parsed.locate(error),
                 None => error,
@@ -473,7 +473,7 @@ impl Session {
         self.describe_output(&bound, portal.formats(bound.width()), output);
         portal.resume(self.tx.as_mut());
         // W8: the client may have learnt of later commits.
-        self.tx.iter_mut().for_each(|tx| tx.txn.end_shared_snapshot());
+        self.tx.iter_mut().for_each(|tx| tx.end_shared_snapshot());
         let Progress::Open(rows) = &mut portal.progress else { return Err(portal.cannot_run()) };
         let may_send = rows.may_send();
         let max = if run.max_rows == 0 { u64::MAX } else { run.max_rows as u64 };
@@ -488,7 +488,7 @@ impl Session {
             output.push(batch, may_send).await?;
             if output.has_sent_all() {
                 // W8: a client that stops reading knows that the next calls have not begun.
-                self.tx.iter_mut().for_each(|tx| tx.txn.end_shared_snapshot());
+                self.tx.iter_mut().for_each(|tx| tx.end_shared_snapshot());
             }
             if is_feed {
                 Box::pin(output.send_now()).await?;
@@ -569,13 +569,13 @@ impl Session {
             }
             let may_defer = self.situation().defers_counters();
             if let Some(tx) = &mut self.tx {
-                self.shared.set_txn(tx.txn.id());
+                self.shared.set_txn(tx.txn().id());
                 tx.row_locks.last_txn = self.last.take();
                 tx.writes.defers_nothing = !may_defer;
                 if let Some(bytes) = self.shared.limits().and_then(|limits| limits.write_buffer_bytes()) {
-                    tx.txn.spill_beyond(bytes);
+                    tx.spill_beyond(bytes);
                 }
-                tx.txn.set_isolation(self.shared.isolation_in_effect());
+                tx.set_isolation(self.shared.isolation_in_effect());
             }
         }
         Ok(())
@@ -676,7 +676,7 @@ impl Session {
         session.is_as_of = past.is_some();
         session.is_in_block = self.block == Block::Explicit;
         session.shares_snapshot = self.nesting.shares_snapshot;
-        session.has_written = self.tx.as_ref().is_some_and(|tx| tx.txn.has_writes());
+        session.has_written = self.tx.as_ref().is_some_and(|tx| tx.txn().has_writes());
         // The mode ends with the savepoint in which it was set.
         session.only_reads = self.shared.is_read_only()
             && self

@@ -10,7 +10,7 @@ const CREATE: &str = "CREATE TABLE t AS SELECT generate_series(1, 10) AS n";
 
 async fn stored_statistics(world: &World) -> Vec<(base::Key, Option<Vec<u8>>)> {
     let (mut tx, _) = world.node.read_now().await.unwrap();
-    let found = tx.txn.scan_now(keys::all_statistics()).await.unwrap();
+    let found = tx.system_keys().scan_now(keys::all_statistics()).await.unwrap();
     found.into_iter().map(|(key, value)| (key, Some(value.to_vec()))).collect()
 }
 

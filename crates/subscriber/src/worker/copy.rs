@@ -128,7 +128,7 @@ impl Worker<'_> {
         let spans =
             catalog.with_descendants(id).iter().flat_map(|table| table.row_spans().to_vec()).collect();
         let order = catalog.change_order(DescriptorId(self.subscription.database));
-        Ok(order == catalog::ChangeOrder::Net && tx.txn.are_empty(spans).await?)
+        Ok(order == catalog::ChangeOrder::Net && tx.uncounted_scans().are_empty(spans).await?)
     }
 
     /// Commits all rows together with the end of the copy, so it needs no journal.

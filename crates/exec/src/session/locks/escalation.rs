@@ -96,13 +96,13 @@ impl Session {
         for counts in tx.usage.of_writer() {
             // READ COMMITTED does not validate the scan of a table that is only read.
             if (counts.read >= SHORT_READ || is_large(counts))
-                && (counts.written > 0 || tx.txn.rules().validates_reads)
+                && (counts.written > 0 || tx.txn().rules().validates_reads)
             {
                 self.log.escalation.note(*counts);
                 has_scanned |= counts.read >= LARGE_READ.get();
             }
         }
-        has_scanned && !self.autocommit && tx.txn.has_writes() && tx.txn.rules().validates_reads
+        has_scanned && !self.autocommit && tx.txn().has_writes() && tx.txn().rules().validates_reads
     }
 
     /// After a conflict: decides whether the next run locks tables. Such a run does not count towards the limits.
@@ -176,7 +176,7 @@ impl Session {
         // Any write to such a table would defeat the transaction, so the lock holds up no writer in vain.
         let eager = unlocked(self, |it| it.is_scanned_whole && it.read >= EAGER_READ.get());
         if eager.is_empty() {
-            return Ok(self.parts()?.0.txn.catch_up().await?);
+            return Ok(self.parts()?.0.catch_up_unless_kept().await?);
         }
         self.locker()?.lock(&eager, Wait::Drain(SHORT_DRAIN), Fence::Never).await.map(drop)
     }
@@ -198,7 +198,7 @@ impl Session {
             }
             _ => return Ok(()),
         };
-        if !self.has_table_locks() || !self.parts()?.0.txn.rules().validates_reads {
+        if !self.has_table_locks() || !self.parts()?.0.txn().rules().validates_reads {
             return Ok(());
         }
         let mut locks = Vec::new();
@@ -230,18 +230,19 @@ impl Session {
         if table.indexes.is_empty() {
             return Ok(false);
         }
-        let (txn, mut spans) = (&mut self.parts()?.0.txn, table.row_spans().to_vec());
+        let (tx, _) = self.parts()?;
+        let mut spans = table.row_spans().to_vec();
         let mut missing = LARGE_READ.get();
         // The shards share the limit. Those that have filled their share continue in the next round.
         while missing > 0 && !spans.is_empty() {
             let row_limit = missing.div_ceil(spans.len() as u64);
             let share = ScanOptions { row_limit, untracked: true, ..ScanOptions::default() };
             if spans.len() > 1 {
-                txn.want_scans(&spans, &share);
-                txn.read_ahead().await;
+                tx.want_scans(&spans, &share);
+                tx.read_ahead().await;
             }
             for span in std::mem::take(&mut spans) {
-                let keys = txn.scan_keys(span.clone(), share.clone()).await?;
+                let keys = tx.scan_keys(span.clone(), share.clone()).await?;
                 missing = missing.saturating_sub(keys.len() as u64);
                 if let Some(last) = keys.last().filter(|_| keys.len() as u64 >= row_limit) {
                     spans.push(base::Span::new(last.next(), span.end));

@@ -10,9 +10,9 @@ use crate::session::{Block, Session};
 impl Session {
     /// Whether the client has had row locks between its statements, and no write will validate anything.
     pub(in crate::session) fn must_check_row_locks(&self) -> bool {
-        self.tx
-            .as_ref()
-            .is_some_and(|tx| (self.block == Block::Explicit || tx.statements > 1) && tx.txn.has_only_holds())
+        self.tx.as_ref().is_some_and(|tx| {
+            (self.block == Block::Explicit || tx.statements > 1) && tx.txn().has_only_holds()
+        })
     }
 
     /// Returns 40001 if one of these locks was lost.
@@ -20,7 +20,7 @@ impl Session {
         let cancel = self.shared.cancel.clone();
         let deadline = self.statement_deadline();
         let Some(tx) = &mut self.tx else { return Ok(()) };
-        let checking = async { Ok::<_, Error>(tx.txn.check_holds().await) };
+        let checking = async { Ok::<_, Error>(tx.for_commit().check_holds().await) };
         let checked = cancellable(&cancel, deadline, Box::pin(checking)).await?;
         match checked {
             Err(txn::Error::Conflict { .. }) => {

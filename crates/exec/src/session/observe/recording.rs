@@ -197,7 +197,7 @@ impl Session {
     /// Commits an implicit transaction after its last statement has ended: at a Sync, or after a COPY. If it has writes,
     /// it is observed as a statement COMMIT.
     pub(in crate::session) async fn observed_commit(&mut self) -> Result<()> {
-        let writes = self.observer.copy.is_none() && self.tx.as_ref().is_some_and(|tx| tx.txn.has_writes());
+        let writes = self.observer.copy.is_none() && self.tx.as_ref().is_some_and(|tx| tx.txn().has_writes());
         let began = writes.then(|| self.node.env.clock().monotonic());
         if writes && self.is_observed() {
             self.begin_recording(&[]);

@@ -217,7 +217,7 @@ impl Session {
             return Err(self.node.with_cycle(error, txn).await);
         }
         // If it has only read so far and its results differ at a newer snapshot, it can continue at this one.
-        let only_read = self.tx.as_ref().filter(|tx| tx.has_only_read() && tx.txn.rules().validates_reads);
+        let only_read = self.tx.as_ref().filter(|tx| tx.has_only_read() && tx.txn().rules().validates_reads);
         let mut shown_at = only_read.map(|tx| tx.read_ts());
         if self.log.stay_at.take().is_some() {
             shown_at = None;
@@ -321,8 +321,8 @@ impl Session {
     /// Ends the current attempt.
     pub(super) fn drop_tx(&mut self) {
         if let Some(mut tx) = self.tx.take() {
-            self.first_attempt = Some(tx.txn.first_attempt());
-            self.last = Some(tx.txn.id());
+            self.first_attempt = Some(tx.txn().first_attempt());
+            self.last = Some(tx.txn().id());
             self.log.seen = std::mem::take(&mut tx.reads.seen);
         }
     }

@@ -100,7 +100,7 @@ impl Session {
             self.keep_snapshot(StatementKind::Select).await?;
             if let Some(tx) = &mut self.tx {
                 tx.begin_statement()?;
-                portal.sees = Some(tx.txn.mark_statement());
+                portal.sees = Some(tx.mark_statement());
             }
         }
         portal.savepoints = self.tx.as_ref().map_or(0, |tx| tx.savepoints.len());
@@ -146,7 +146,7 @@ impl Session {
         self.pass_cursors(&query, portal, &state)?;
         let (mut sees, mut savepoints) = (None, 0);
         if let Some(tx) = &mut self.tx {
-            sees = Some(tx.txn.mark_statement());
+            sees = Some(tx.mark_statement());
             savepoints = tx.savepoints.len();
         }
         let bound = Bound {

@@ -121,7 +121,7 @@ impl Session {
 
     /// The rows that the transaction has read so far, and the round trips of the session.
     fn read_counts(&self) -> ReadCounts {
-        let rows = self.tx.as_ref().map_or(0, |tx| tx.txn.rows_read());
+        let rows = self.tx.as_ref().map_or(0, |tx| tx.txn().rows_read());
         ReadCounts {
             rows,
             round_trips: self.shared.round_trips.count(),

@@ -45,7 +45,9 @@ impl Session {
         let tx = self.tx.as_mut().ok_or_else(|| Error::internal("a query runs without a transaction"))?;
         match program.read_plainly(portal.values(), tx, &self.shared.counters).await {
             // The operators can run the statement again.
-            Err(error) if tx.txn.rules().rechecks_after_wait && tx.is_settled_by_restart(&error) => Ok(None),
+            Err(error) if tx.txn().rules().rechecks_after_wait && tx.is_settled_by_restart(&error) => {
+                Ok(None)
+            }
             rows => Ok(rows?.inspect(|_| self.node.counters.point_reads.inc())),
         }
     }

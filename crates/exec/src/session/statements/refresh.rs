@@ -71,7 +71,7 @@ impl Session {
         }
         let Some(tx) = &mut self.tx else { return Ok(false) };
         // Another transaction would not see what this one has written.
-        if !tx.txn.rules().validates_reads || tx.txn.has_writes() || tx.has_ddl() {
+        if !tx.txn().rules().validates_reads || tx.txn().has_writes() || tx.has_ddl() {
             return Ok(false);
         }
         let mut sources = Vec::new();

@@ -94,7 +94,7 @@ impl Session {
             return Ok(Completion::Empty);
         };
         let (read_ts, age) = match &self.tx {
-            Some(tx) => (tx.read_ts(), Some(tx.txn.age())),
+            Some(tx) => (tx.read_ts(), Some(tx.txn().age())),
             None => Default::default(),
         };
         let mut reads = pushed.reads;

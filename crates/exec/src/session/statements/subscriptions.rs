@@ -29,17 +29,17 @@ impl Session {
         } else {
             self.tx
                 .as_ref()
-                .is_some_and(|tx| tx.txn.has_writes())
+                .is_some_and(|tx| tx.txn().has_writes())
                 .then_some("cannot be executed within a pipeline")
         };
         let statement = self.statement_session();
         let (tx, _) = self.parts()?;
         tx.effects.wakes_jobs = true;
-        let caller = Caller::new(&mut tx.txn, &statement);
+        let caller = Caller::new(tx.system_keys(), &statement);
         subscriptions.change(caller, change, in_block).await?;
         if let (Some(tx), Some(parsed)) = (&mut self.tx, &prepared.parsed)
             && self.node.keeps_history()
-            && tx.txn.has_writes()
+            && tx.txn().has_writes()
         {
             tx.note_event(&self.shared, "schema changed", parsed.text());
         }

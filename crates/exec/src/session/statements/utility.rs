@@ -344,7 +344,7 @@ impl Session {
         let _recording = self.record_run(statement);
         // These two only copy what a query returns.
         if !matches!(statement, Statement::CreateTableAs(_) | Statement::Refresh(_)) {
-            self.parts()?.0.txn.work_in_present()?;
+            self.parts()?.0.work_in_present()?;
         }
         let state = self.statement_state(params)?;
         // DDL can run again, and a routine would then find the cursors of its first call.

@@ -143,7 +143,7 @@ impl Session {
             return Err(Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, refusal));
         }
         if let Some(tx) = self.tx.take() {
-            self.last = Some(tx.txn.id());
+            self.last = Some(tx.txn().id());
         }
         Ok(())
     }

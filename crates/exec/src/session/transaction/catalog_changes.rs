@@ -46,7 +46,7 @@ impl Session {
         let copies_tables = matches!(statement, S::CreateTable(_));
         Some(tx.record_lookups(Some(Reliance {
             copies_tables,
-            is_serializable: tx.txn.rules().validates_reads,
+            is_serializable: tx.txn().rules().validates_reads,
         })))
     }
 
@@ -72,14 +72,14 @@ impl Session {
         let wait = self.catalog_wait().max(VERSION_WAIT_MAX);
         let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
         let Some(tx) = &mut self.tx else { return Ok(()) };
-        tx.txn.guard_all_reads();
+        tx.guard_all_reads();
         tx.set_session(&self.shared);
         self.log.contested = tx.contested_keys();
         cancellable(&cancel, deadline, tx.queue_at(&self.log.contested, wait)).await?;
         cancellable(&cancel, deadline, tx.lock_catalog(wait)).await?;
         let session = self.statement_session();
         let (tx, _) = self.parts()?;
-        if tx.txn.rules().validates_reads { tx.check_catalog_queries(&session) } else { Ok(()) }
+        if tx.txn().rules().validates_reads { tx.check_catalog_queries(&session) } else { Ok(()) }
     }
 
     fn catalog_wait(&self) -> Duration {

@@ -27,7 +27,7 @@ impl Session {
         let token = self.shared.read_after()?;
         let Some(tx) = &self.tx else { return Some(token) };
         let is_within_statement = self.is_nested() || self.nesting.depth > 0 || self.suspended.is_some();
-        (!is_within_statement && tx.txn.kept_ts().unwrap_or(tx.read_ts()) < token).then_some(token)
+        (!is_within_statement && tx.txn().kept_ts().unwrap_or(tx.read_ts()) < token).then_some(token)
     }
 
     /// Makes the transaction read at or after a token, whether or not it has begun.
@@ -40,7 +40,7 @@ impl Session {
         }
         // Under READ COMMITTED the statement takes a new snapshot.
         if let Some(tx) =
-            self.tx.as_mut().filter(|tx| tx.txn.rules().snapshot != txn::SnapshotRule::PerStatement)
+            self.tx.as_mut().filter(|tx| tx.txn().rules().snapshot != txn::SnapshotRule::PerStatement)
         {
             let has_read = tx.has_used_a_table() || tx.reads.has_unlisted;
             if tx.is_as_of() && has_read || tx.snapshot.is_exported.load(Ordering::Relaxed) {
@@ -48,13 +48,7 @@ impl Session {
                 return Err(Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, message)
                     .detail("The snapshot of the transaction is before the token, and cannot move."));
             }
-            if tx.is_as_of() {
-                tx.txn.move_fixed_snapshot(token);
-            } else {
-                tx.txn.return_to_kept_snapshot();
-                tx.txn.refresh(token).await?;
-            }
-            tx.follow_catalog().await?;
+            tx.move_to_token(token).await?;
         }
         if self.read_at.is_some() {
             (self.read_at, self.follower_ts, self.log.read_at) = (Some(token), Some(token), Some(token));

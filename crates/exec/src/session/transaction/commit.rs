@@ -118,9 +118,9 @@ impl Session {
         if !self.waits_out_commits()
             && let Some(tx) = self.tx.take_if(|tx| tx.changes_nothing())
         {
-            self.last = Some(tx.txn.id());
+            self.last = Some(tx.txn().id());
             self.learn_from_commit(&tx.reads.seen, false);
-            tx.txn.commit_read_only();
+            tx.commit_read_only();
             return Ok(());
         }
         Box::pin(self.send_commit()).await
@@ -132,11 +132,11 @@ impl Session {
             Box::pin(self.guard_transaction_id(id)).await?;
         }
         let Some(mut tx) = self.tx.take() else { return Ok(()) };
-        self.last = Some(tx.txn.id());
+        self.last = Some(tx.txn().id());
         self.add_conditions(&mut tx).await?;
 
-        let (first_attempt, seen) = (tx.txn.first_attempt(), std::mem::take(&mut tx.reads.seen));
-        let (wrote, write_count, places) = (tx.txn.has_writes(), tx.writes.count, tx.effects.places.take());
+        let (first_attempt, seen) = (tx.txn().first_attempt(), std::mem::take(&mut tx.reads.seen));
+        let (wrote, write_count, places) = (tx.txn().has_writes(), tx.writes.count, tx.effects.places.take());
         let past = tx.is_as_of().then(|| tx.read_ts());
         self.log.has_sent_counters |= tx.writes.deferred_updates > 0;
         self.shared.note_commit_sent();
@@ -181,7 +181,7 @@ impl Session {
     /// Step 1. No part of the commit has been sent yet, so a time limit may still stop it.
     async fn finish_pending_work(&mut self) -> Result<()> {
         if let Some(tx) = &mut self.tx {
-            tx.txn.forget_pause();
+            tx.for_commit().forget_pause();
         }
         self.next_snapshot().await?;
         self.finish_work(&Pending::AT_SNAPSHOT).await?;
@@ -241,7 +241,7 @@ impl Session {
 
     /// XS3: returns 40001 if pg_current_snapshot() may have reported that the transaction with this id had ended.
     async fn guard_transaction_id(&mut self, id: u64) -> Result<()> {
-        let Some(tx) = self.tx.as_mut().filter(|tx| tx.txn.has_writes()) else { return Ok(()) };
+        let Some(tx) = self.tx.as_mut().filter(|tx| tx.txn().has_writes()) else { return Ok(()) };
         if self.node.guard_id(id, tx).await? {
             return Ok(());
         }
@@ -258,12 +258,12 @@ impl Session {
         if let Some(token) = self.shared.read_after().filter(|token| tx.read_ts() < *token) {
             // No statement has followed the one that set it (G2).
             Box::pin(wait_for_token(&self.node, token)).await?;
-            tx.txn.forget_pause();
+            tx.for_commit().forget_pause();
         }
         if !tx.changes_nothing()
             && let Some(fence) = self.commit_fence().await?
         {
-            tx.txn.add_read_with(fence, &self.node.catalog.version);
+            tx.for_commit().add_read_with(fence, &self.node.catalog.version);
         }
         Ok(())
     }
@@ -283,7 +283,7 @@ impl Session {
     /// [`Session::commit`] follows, and does the rest of step 4.
     pub(in crate::session) fn note_commit_at_leaseholder(&mut self, commit_ts: Option<Timestamp>) {
         if let (Some(tx), Some(commit_ts)) = (&mut self.tx, commit_ts) {
-            tx.txn.set_counted();
+            tx.for_commit().set_counted();
             self.note_commit(commit_ts);
         }
     }

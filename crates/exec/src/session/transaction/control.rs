@@ -216,8 +216,8 @@ impl Session {
     /// Rolls back the current transaction, if there is one.
     pub(in crate::session) fn rollback(&mut self) {
         if let Some(tx) = self.tx.take() {
-            self.last = Some(tx.txn.id());
-            self.node.contention.hot_rows.ended(&tx.reads.seen, tx.txn.has_writes());
+            self.last = Some(tx.txn().id());
+            self.node.contention.hot_rows.ended(&tx.reads.seen, tx.txn().has_writes());
         }
         self.leave_block(false);
     }

@@ -38,7 +38,7 @@ impl Session {
             && self.shared.imported_snapshot() == self.read_at
             && self.shared.temporary_commits.are_in(&tx.catalog);
         if may_write && tx.has_present_catalog().await? {
-            tx.txn.keep_fixed_snapshot();
+            tx.keep_fixed_snapshot();
             self.read_at = None;
             // A replay would meet the same conflict at the same snapshot.
             self.log.bar("an imported snapshot");

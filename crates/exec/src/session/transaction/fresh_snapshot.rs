@@ -15,7 +15,7 @@ impl Session {
         self.tx.iter_mut().for_each(|tx| tx.reads.is_watched = is_watched);
         // READ COMMITTED takes a new one in any case.
         let Some(tx) =
-            self.tx.as_ref().filter(|tx| tx.txn.read_set().is_empty() && tx.txn.rules().moves_snapshot())
+            self.tx.as_ref().filter(|tx| tx.txn().read_set().is_empty() && tx.txn().rules().moves_snapshot())
         else {
             return Ok(());
         };
@@ -36,7 +36,7 @@ impl Session {
     fn is_snapshot_watched(&self) -> bool {
         self.tx.as_ref().is_some_and(|tx| {
             tx.statements > 0
-                && tx.txn.rules().moves_snapshot()
+                && tx.txn().rules().moves_snapshot()
                 && (tx.has_shown_ids() || self.portals.values().any(|portal| portal.sees.is_some()))
                 && self.asks_for_one_snapshot()
         })

@@ -36,7 +36,7 @@ impl Session {
     /// Gives the level to the transaction, if it has begun.
     pub(in crate::session) fn pass_isolation(&mut self) {
         if let Some(tx) = &mut self.tx {
-            tx.txn.set_isolation(self.shared.isolation_in_effect());
+            tx.set_isolation(self.shared.isolation_in_effect());
         }
     }
 
@@ -50,13 +50,15 @@ impl Session {
     fn has_run_a_query(&self) -> bool {
         self.tx
             .as_ref()
-            .is_some_and(|tx| tx.statements > 0 || tx.txn.keeps_snapshot() || self.nesting.depth > 0)
+            .is_some_and(|tx| tx.statements > 0 || tx.txn().keeps_snapshot() || self.nesting.depth > 0)
     }
 
     /// Under READ COMMITTED, between two statements: takes a new snapshot, and the catalog of that time. Under
     /// snapshot isolation it takes only the catalog.
     pub(in crate::session) async fn next_snapshot(&mut self) -> Result<()> {
-        let Some(tx) = self.tx.as_mut().filter(|tx| !tx.txn.rules().moves_snapshot()) else { return Ok(()) };
+        let Some(tx) = self.tx.as_mut().filter(|tx| !tx.txn().rules().moves_snapshot()) else {
+            return Ok(());
+        };
         tx.begin_statement()?;
         match tx.may_lag_behind_catalog() && !self.shared.is_read_only() {
             true => tx.take_present_catalog().await,
@@ -73,7 +75,7 @@ impl Session {
         let is_exempt = kind == StatementKind::Utility(sql::Utility::LockTable)
             || self.autocommit && matches!(kind, StatementKind::Ddl(_));
         let Some(tx) = &mut self.tx else { return Ok(()) };
-        match tx.txn.rules().snapshot {
+        match tx.txn().rules().snapshot {
             txn::SnapshotRule::PerStatement if !is_exempt && self.shared.rules().keeps_snapshot() => {
                 tx.reads.has_new_snapshot = true;
                 tx.keep_snapshot(self.node.is_sole_gateway()).await
@@ -90,14 +92,14 @@ impl Session {
     /// The last steps before a commit show the client nothing, and need the present.
     pub(in crate::session) async fn release_snapshot(&mut self) -> Result<()> {
         let Some(tx) = &mut self.tx else { return Ok(()) };
-        let was_kept = tx.txn.keeps_snapshot();
-        tx.txn.release_snapshot();
+        let was_kept = tx.txn().keeps_snapshot();
+        tx.for_commit().release_snapshot();
         if was_kept { self.next_snapshot().await } else { Ok(()) }
     }
 
     /// Whether the conflict of a statement goes to the client without a replay, as in PostgreSQL (SI2).
     pub(in crate::session) fn has_lost_row(&self) -> bool {
-        self.block == Block::Explicit && self.tx.as_ref().is_some_and(|tx| tx.txn.has_lost_row())
+        self.block == Block::Explicit && self.tx.as_ref().is_some_and(|tx| tx.txn().has_lost_row())
     }
 
     /// Whether a replay would give a cursor the rows of a later snapshot (SI4). Its digests cover only fetched rows.

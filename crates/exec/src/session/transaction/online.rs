@@ -233,7 +233,7 @@ impl Session {
             Adoption::Built => partner.end_statement().await?,
         }
         let (tx, _) = self.parts()?;
-        if has_storages && tx.txn.keeps_snapshot() {
+        if has_storages && tx.txn().keeps_snapshot() {
             // SI4: this statement has taken the snapshot, and might as well have done so at its end.
             tx.keep_snapshot(is_sole_gateway).await?;
         }

@@ -34,7 +34,7 @@ pub(in crate::session) struct FirstRows {
 
 /// Whether a query that has not begun could run again. That of a stable function has its caller's snapshot.
 pub(in crate::session) fn is_possible(cx: &Cx<'_>) -> bool {
-    cx.tx.txn.rules().rechecks_after_wait && !cx.session().shares_snapshot
+    cx.tx.txn().rules().rechecks_after_wait && !cx.session().shares_snapshot
 }
 
 /// Begins a query, and collects its rows up to the limit. After a conflict it begins again, if that is possible.
@@ -62,7 +62,7 @@ pub(in crate::session) async fn first_rows(
         }
     };
     cx.state.may_restart = false;
-    cx.tx.txn.end_restarts(start.point);
+    cx.tx.end_restarts(start.point);
     rows
 }
 
@@ -117,7 +117,7 @@ impl Start {
         let may_rewind = !cx.state.calls.is_nested() && cx.state.session.recorded.bytes() == 0;
         let cursors =
             portals(cx).map(|all| all.iter().map(|(name, it)| (name.clone(), position(it))).collect());
-        let (point, lasting) = (cx.tx.txn.restart_point(), lasting(cx));
+        let (point, lasting) = (cx.tx.restart_point(), lasting(cx));
         let tx = cx.tx.tx();
         Start {
             point,
