@@ -76,7 +76,7 @@ impl Arbiters {
     }
 
     pub fn end(cx: &mut Cx<'_>) {
-        cx.tx.txn.forget_claims_ahead();
+        cx.tx.forget_claims_ahead();
     }
 
     /// The same locks as [`super::insert::conflicting_row`] takes for each of these rows.
@@ -104,7 +104,7 @@ fn wanted_claims(all: BTreeMap<Key, EntryIndex>, lock: RowLock, updates: bool, c
 
 /// The lock for the keys of ON CONFLICT. Below SERIALIZABLE, DO UPDATE locks only the row of an index entry.
 pub(super) fn claim_options(lock: RowLock, updates: bool, has_entries: bool, cx: &Cx<'_>) -> LockOptions {
-    let locks_keys = updates && !(has_entries && cx.tx.txn.rules().checks_latest);
+    let locks_keys = updates && !(has_entries && cx.tx.txn().rules().checks_latest);
     claims::options(lock, cx).with_purpose(if locks_keys {
         LockPurpose::ClaimOrLock
     } else {

@@ -77,12 +77,13 @@ pub(super) async fn require_visible(
     value: &Bytes,
     cx: &mut Cx<'_>,
 ) -> Result<()> {
-    if !cx.tx.txn.keeps_snapshot() || cx.tx.txn.has_claimed(std::slice::from_ref(key), LockPurpose::Claim) {
+    if !cx.tx.txn().keeps_snapshot() || cx.tx.txn().has_claimed(std::slice::from_ref(key), LockPurpose::Claim)
+    {
         return Ok(());
     }
     let row = index.and_then(|index| row_of_entry(layout, index, key, value).ok());
     let keys = [row.unwrap_or_else(|| key.clone())];
-    Ok(cx.tx.txn.require_snapshot_versions(&keys).await?)
+    Ok(cx.tx.require_snapshot_versions(&keys).await?)
 }
 
 /// The error 23505 for a row and one of its indexes (a position in `layout.secondary`; `None`: the primary index).
@@ -128,7 +129,7 @@ pub(super) async fn require_absent(
             // In a routine the conflict stays one: its handler for 23505 would have run (K2).
             if error.code() == sqlstate::SERIALIZATION_FAILURE
                 && !cx.state.calls.is_nested()
-                && let Some(at) = super::boxed(cx.tx.txn.taken_since(keys, txn::OwnWrites::All)).await
+                && let Some(at) = super::boxed(cx.tx.taken_since(keys, txn::OwnWrites::All)).await
             {
                 let KeySource { row, index } = sources[at];
                 *cx.tx.duplicate() = writer.unique_violation(rows[row], index, cx).ok();
@@ -168,7 +169,7 @@ pub(super) async fn wait_for_rivals(key: &Key, rivals: &[Key], cx: &mut Cx<'_>) 
     }
     cx.tx.wait_for_claims(rivals, lock).await?;
     // Under READ COMMITTED the next check reads the latest commits anyway.
-    if cx.tx.txn.rules().checks_latest { Ok(()) } else { Ok(cx.tx.txn.catch_up().await?) }
+    if cx.tx.txn().rules().checks_latest { Ok(()) } else { Ok(cx.tx.catch_up_unless_kept().await?) }
 }
 
 /// Locks entries of secondary indexes that foreign keys refer to, and that the transaction has removed. The check of a
@@ -176,7 +177,7 @@ pub(super) async fn wait_for_rivals(key: &Key, rivals: &[Key], cx: &mut Cx<'_>) 
 pub(super) async fn lock_removed_targets(mut entries: Vec<Key>, cx: &mut Cx<'_>) -> Result<()> {
     entries.sort_unstable();
     entries.dedup();
-    if cx.tx.txn.reserve_unpacked(entries.len()) {
+    if cx.tx.reserve_unpacked(entries.len()) {
         let lock = options(RowLock::Update, cx);
         cx.tx.get(&entries, Read::LockingCheck(lock)).await?;
     }

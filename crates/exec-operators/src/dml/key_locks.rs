@@ -224,7 +224,7 @@ impl KeyChanges<'_> {
     /// The first batch, with its locks. It keeps none otherwise.
     async fn try_first(&mut self, may_wait: bool, cx: &mut Cx<'_>) -> Result<First> {
         let trial = cx.tx.begin_lock_trial().await?;
-        let refusal = (!may_wait).then(|| cx.tx.txn.refuse_lock_waits());
+        let refusal = (!may_wait).then(|| cx.tx.refuse_lock_waits());
         let first = match self.lock_first(cx).await {
             Err(error) if !may_wait && error.code() == sqlstate::LOCK_NOT_AVAILABLE => Ok(First::Busy),
             first => first,
@@ -287,7 +287,7 @@ impl KeyChanges<'_> {
 /// weak one, a later FOR KEY SHARE would be granted at the same moment, and so go first. Under SERIALIZABLE that read
 /// would conflict with the holder.
 pub(crate) fn looks_before_wait(cx: &Cx<'_>) -> bool {
-    !cx.tx.txn.rules().validates_reads
+    !cx.tx.txn().rules().validates_reads
 }
 
 /// Whether nothing can tell that a plan has run twice.
@@ -301,7 +301,7 @@ fn is_repeatable(plan: &Plan) -> bool {
 impl Operator for KeyChanges<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            let has_locks = self.found == TargetRows::Locked || cx.tx.txn.rules().rechecks_after_wait;
+            let has_locks = self.found == TargetRows::Locked || cx.tx.txn().rules().rechecks_after_wait;
             if std::mem::take(&mut self.may_begin_again) && has_locks && is_repeatable(self.plan) {
                 return self.first(cx).await;
             }

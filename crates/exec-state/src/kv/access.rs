@@ -1,8 +1,8 @@
 //! What other code may do with the [`Transaction`] inside a [`Tx`].
 //!
 //! [`Tx`] must see each write, each request for a lock, and the rows that a statement reads. So it lends the
-//! transaction mutably only for three purposes, none of which a statement's rows have. All else that changes the
-//! transaction is a method of `Tx`. The list at the end has those to which `Tx` adds nothing.
+//! transaction mutably only for three named purposes. Everything else that changes the transaction is a method of
+//! `Tx`. The list at the end has the methods to which `Tx` adds nothing.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ impl Tx {
         &mut self.txn
     }
 
-    /// For the steps that decide what the commit validates, and which of the buffered writes it sends.
+    /// For the steps that prepare the commit, and decide what it validates.
     pub fn for_commit(&mut self) -> &mut Transaction {
         &mut self.txn
     }

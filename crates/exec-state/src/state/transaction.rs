@@ -33,8 +33,8 @@ pub enum ReadsAt {
 
 /// A transaction of a session: the transaction on keys, and all that SQL adds to it.
 pub struct Tx {
-    /// Where `Tx` has a method of the same name, such as `get`, `put` or `lock`, call that one: see [`crate::kv`].
-    pub txn: Transaction,
+    /// Only the methods of `Tx` use it. Other code has [`Tx::txn`] and the methods beside that.
+    pub(crate) txn: Transaction,
     /// The read timestamp, shared with the session's functions.
     pub snapshot: Arc<SharedSnapshot>,
     /// It only evaluates expressions or reads one fixed snapshot, for example for a build. It takes no locks.

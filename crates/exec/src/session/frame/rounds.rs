@@ -28,7 +28,7 @@ impl Frame<'_> {
         let (tx, _) = self.session.parts()?;
         let Some(count) = ahead.rounds_wanted(tx).await else { return Ok(()) };
         if self.volatile {
-            tx.txn.end_shared_snapshot();
+            tx.end_shared_snapshot();
         }
         let later: Vec<Vec<Datum>> = later.take(count).collect();
         let later: Vec<&[Datum]> = later.iter().map(Vec::as_slice).collect();
