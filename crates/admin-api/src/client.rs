@@ -3,13 +3,11 @@
 use std::time::Duration;
 
 use base::env::Env;
-use futures::TryStreamExt as _;
 use server::telemetry::LogChange;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status, Streaming};
 
 use crate::pb::admin_client::AdminClient;
-use crate::questions::{Respondent, Results};
 use crate::{Error, pb};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -17,8 +15,6 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const CHECK_WITHIN: Duration = Duration::from_secs(24 * 3600);
 
 /// Calls one node, over a new connection for each call. `proto/admin.proto` describes the calls.
-///
-/// A node of release 0.3.0 or older answers UNIMPLEMENTED and does nothing. The client then repeats the call by `Ask`.
 pub struct Client {
     env: Env,
     addr: String,
@@ -32,44 +28,29 @@ impl Client {
 
     /// Calls `ListNodes`.
     pub async fn nodes(&self) -> Result<Vec<pb::Node>, Error> {
-        match self.call(async |mut api| api.list_nodes(pb::ListNodesRequest {}).await).await? {
-            Some(response) => Ok(response.nodes),
-            None => self.older(ANSWER_WITHIN).nodes().await,
-        }
+        Ok(self.call(async |mut api| api.list_nodes(pb::ListNodesRequest {}).await).await?.nodes)
     }
 
     /// Calls `GetStatus`.
     pub async fn status(&self) -> Result<pb::GetStatusResponse, Error> {
-        match self.call(async |mut api| api.get_status(pb::GetStatusRequest {}).await).await? {
-            Some(response) => Ok(response),
-            None => self.older(ANSWER_WITHIN).status().await,
-        }
+        self.call(async |mut api| api.get_status(pb::GetStatusRequest {}).await).await
     }
 
     /// Calls `Drain`.
     pub async fn drain(&self) -> Result<(), Error> {
-        match self.call(async |mut api| api.drain(pb::DrainRequest {}).await).await? {
-            Some(_) => Ok(()),
-            None => self.older(ANSWER_WITHIN).drain().await,
-        }
+        self.call(async |mut api| api.drain(pb::DrainRequest {}).await).await.map(drop)
     }
 
     /// Calls `Decommission`.
     pub async fn decommission(&self, node_ids: &[u64]) -> Result<(), Error> {
         let request = pb::DecommissionRequest { node_ids: node_ids.to_vec() };
-        match self.call(async |mut api| api.decommission(request).await).await? {
-            Some(_) => Ok(()),
-            None => self.older(ANSWER_WITHIN).set_leaving(node_ids, true).await,
-        }
+        self.call(async |mut api| api.decommission(request).await).await.map(drop)
     }
 
     /// Calls `Recommission`.
     pub async fn recommission(&self, node_ids: &[u64]) -> Result<(), Error> {
         let request = pb::RecommissionRequest { node_ids: node_ids.to_vec() };
-        match self.call(async |mut api| api.recommission(request).await).await? {
-            Some(_) => Ok(()),
-            None => self.older(ANSWER_WITHIN).set_leaving(node_ids, false).await,
-        }
+        self.call(async |mut api| api.recommission(request).await).await.map(drop)
     }
 
     /// Calls `GetLogFilter`, `SetLogFilter` or `ResetLogFilter`. Returns the filter that applies then.
@@ -79,18 +60,13 @@ impl Client {
             LogChange::Set(filter) => api.set_log_filter(pb::SetLogFilterRequest { filter }).await,
             LogChange::Reset => api.reset_log_filter(pb::ResetLogFilterRequest {}).await,
         });
-        match calling.await? {
-            Some(response) => Ok(response.filter),
-            None => Ok(self.older(ANSWER_WITHIN).log_filter(change.clone()).await?.filter),
-        }
+        Ok(calling.await?.filter)
     }
 
     /// Calls `CheckReplicas`, and passes each result to `each` when it arrives.
     pub async fn check_replicas(&self, each: &mut dyn FnMut(pb::RangeCheck)) -> Result<(), Error> {
-        match self.call(async |mut api| api.check_replicas(pb::CheckReplicasRequest {}).await).await? {
-            Some(checks) => self.receive(checks, each).await,
-            None => for_each(self.older(CHECK_WITHIN).check_replicas(), each).await,
-        }
+        let checks = self.call(async |mut api| api.check_replicas(pb::CheckReplicasRequest {}).await).await?;
+        self.receive(checks, each).await
     }
 
     /// Calls `CheckIndexes`, and passes each result to `each` when it arrives.
@@ -98,31 +74,30 @@ impl Client {
         // The node reads the catalog before it responds.
         let calling = self
             .call_within(CHECK_WITHIN, async |mut api| api.check_indexes(pb::CheckIndexesRequest {}).await);
-        match calling.await? {
-            Some(checks) => self.receive(checks, each).await,
-            None => for_each(self.older(CHECK_WITHIN).check_indexes().await?, each).await,
-        }
+        self.receive(calling.await?, each).await
     }
 
     async fn call<T>(
         &self,
         method: impl AsyncFnOnce(AdminClient<Channel>) -> Result<Response<T>, Status>,
-    ) -> Result<Option<T>, Error> {
+    ) -> Result<T, Error> {
         self.call_within(ANSWER_WITHIN, method).await
     }
 
-    /// Connects and calls a method. Returns `None` if the node is older than the API.
+    /// Connects and calls a method.
     async fn call_within<T>(
         &self,
         within: Duration,
         method: impl AsyncFnOnce(AdminClient<Channel>) -> Result<Response<T>, Status>,
-    ) -> Result<Option<T>, Error> {
+    ) -> Result<T, Error> {
         let calling = async {
             let channel =
                 rpc::connect(&self.env, &self.addr).await.map_err(|error| self.silent(error.why))?;
             match method(AdminClient::new(channel).max_decoding_message_size(rpc::ANSWER_BYTES_MAX)).await {
-                Ok(response) => Ok(Some(response.into_inner())),
-                Err(status) if status.code() == Code::Unimplemented => Ok(None),
+                Ok(response) => Ok(response.into_inner()),
+                Err(status) if status.code() == Code::Unimplemented => {
+ Err(self.silent("the node runs an older release of Holdfast, which lacks this call".to_owned()))
+}
                 Err(status) => Err(self.failure(&status)),
             }
         };
@@ -145,10 +120,6 @@ impl Client {
             .map_err(|_| self.silent(format!("no answer within {within:?}")))
     }
 
-    fn older(&self, within: Duration) -> Respondent {
-        Respondent::Remote { env: self.env.clone(), addr: self.addr.clone(), within }
-    }
-
     /// Tells a refusal of the node from a failure of the connection, which tonic reports as a status too.
     fn failure(&self, status: &Status) -> Error {
         let refusals = [Code::InvalidArgument, Code::NotFound, Code::FailedPrecondition, Code::Unavailable];
@@ -163,11 +134,4 @@ impl Client {
     fn silent(&self, why: String) -> Error {
         Error::Unanswered(rpc::AskError { addr: self.addr.clone(), why }.into())
     }
-}
-
-async fn for_each<T>(mut results: Results<T>, each: &mut dyn FnMut(T)) -> Result<(), Error> {
-    while let Some(result) = results.try_next().await? {
-        each(result);
-    }
-    Ok(())
 }

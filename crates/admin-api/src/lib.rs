@@ -2,7 +2,6 @@
 //!
 //! ```text
 //!   Client ── gRPC ──► routes ──► service ──► questions ──► this node
-//!      └──► questions ── Ask ──► a node of release 0.3.0 or older
 //! ```
 //!
 //! This crate authenticates nobody: the rpc port has checked the caller's certificate before a call arrives here.
@@ -28,7 +27,7 @@ pub mod pb {
 /// Why a call has failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The node cannot be reached, or is too old for the call.
+    /// The node cannot be reached, or does not know the call.
     #[error(transparent)]
     Unanswered(#[from] AdminError),
     /// The node has refused the call, for this reason.

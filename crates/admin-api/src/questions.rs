@@ -1,15 +1,8 @@
-//! The calls of the API in terms of [`Question`]s.
-//!
-//! A node puts these questions to itself. The client puts the same ones to a node that is older than the API, so both
-//! ways give the same result.
+//! The calls of the API in terms of the [`Question`]s that a node puts to itself.
 
-use std::time::Duration;
-
-use base::env::Env;
-use base::{Key, NodeId};
+use base::Key;
 use futures::stream::{self, BoxStream, TryStreamExt as _};
 use proto::BoxFuture;
-use server::membership::admin;
 use server::membership::admin_calls::AdminCalls;
 use server::membership::join_service::{Answer, Question};
 use server::repair::{RepairAnswer, RepairQuestion};
@@ -20,31 +13,18 @@ use crate::{Error, convert, pb};
 /// The results of a check, which end at the first error.
 pub(crate) type Results<T> = BoxStream<'static, Result<T, Error>>;
 
-/// The node that answers the questions.
+/// The node of this process, which answers the questions.
 #[derive(Clone)]
-pub(crate) enum Respondent {
-    /// The node of this process.
-    Local(AdminCalls),
-    /// A node that is reached by `Ask`, and has `within` for each answer.
-    Remote { env: Env, addr: String, within: Duration },
-}
+pub(crate) struct Respondent(pub AdminCalls);
 
 impl Respondent {
     pub async fn nodes(&self) -> Result<Vec<pb::Node>, Error> {
         match self.ask(Question::Nodes).await? {
             Answer::Nodes(nodes) => Ok(nodes
                 .into_iter()
-                .map(|status| convert::node(status, |node| self.condition_of(node)))
+                .map(|status| convert::node(status, |node| self.0.condition_of(node)))
                 .collect()),
             other => Err(unexpected(&other)),
-        }
-    }
-
-    /// A node that is older than the API knows no conditions.
-    fn condition_of(&self, node: NodeId) -> Option<rpc::Condition> {
-        match self {
-            Respondent::Local(calls) => calls.condition_of(node),
-            Respondent::Remote { .. } => None,
         }
     }
 
@@ -63,14 +43,6 @@ impl Respondent {
     pub async fn drain(&self) -> Result<(), Error> {
         match self.ask(Question::Drain).await? {
             Answer::Draining => Ok(()),
-            other => Err(unexpected(&other)),
-        }
-    }
-
-    pub async fn set_leaving(&self, node_ids: &[u64], leaving: bool) -> Result<(), Error> {
-        let nodes = node_ids.iter().copied().map(NodeId).collect();
-        match self.ask(Question::SetLeaving(nodes, leaving)).await? {
-            Answer::Changed => Ok(()),
             other => Err(unexpected(&other)),
         }
     }
@@ -108,12 +80,8 @@ impl Respondent {
             other => return Err(unexpected(&other)),
         };
         let next = reports.last().ok_or_else(|| Error::Unexpected("no ranges".to_owned()))?.span.end.clone();
-        let ranges = match &self {
-            // A failure must not hide the verdicts. They then have the id of the home range.
-            Respondent::Local(calls) => calls.ranges().await.unwrap_or_default(),
-            // A node that is older than the API has one range in each Raft group.
-            Respondent::Remote { .. } => Vec::new(),
-        };
+        // A failure must not hide the verdicts. They then have the id of the home range.
+        let ranges = self.0.ranges().await.unwrap_or_default();
         let checks = reports.into_iter().map(move |report| convert::range_check(report, &ranges));
         let checks = checks.map(Ok::<_, Error>);
         let checks: Results<pb::RangeCheck> = Box::pin(stream::iter(checks));
@@ -129,11 +97,7 @@ impl Respondent {
 
     fn ask(&self, question: Question) -> BoxFuture<'_, Result<Answer, Error>> {
         Box::pin(async move {
-            let answer = match self {
-                Respondent::Local(node) => node.answer(question).await,
-                Respondent::Remote { env, addr, within } => admin::ask(env, addr, question, *within).await?,
-            };
-            match answer {
+            match self.0.answer(question).await {
                 Answer::Refused(why) => Err(Error::Refused(why)),
                 answer => Ok(answer),
             }

@@ -90,7 +90,7 @@ impl pb::admin_server::Admin for AdminService {
 
 impl AdminService {
     fn node(&self) -> Respondent {
-        Respondent::Local(self.0.clone())
+        Respondent(self.0.clone())
     }
 
     /// Calls the node directly, because the answer to a question has only the text of a refusal and not its kind.

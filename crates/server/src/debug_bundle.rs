@@ -19,7 +19,6 @@ use range::WaitGraph;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-pub use self::ranges::surveyed_ranges;
 use crate::config::Config;
 use crate::http::Health;
 use crate::membership::join_service::NOT_RUNNING;

@@ -8,7 +8,6 @@ use catalog::zone::Zone;
 use catalog::{KeyOwner, Place};
 use proto::{RangeDescriptor, RangeEvent, RangeLoad, RangeStatus};
 use replica::Store;
-use replica::lost_quorum::Survivor;
 use serde_json::{Value, json};
 
 use super::{json_rows, unix_ms};
@@ -38,20 +37,6 @@ pub(super) async fn replicas(statuses: &RangeStatuses) -> Result<String, &'stati
     }
     rows.extend(quarantined.iter().map(|range| json!({ "range": range.0, "quarantined": true }).to_string()));
     Ok(json_rows(rows))
-}
-
-/// The same file for a node of release 0.3.0 or older, which reports its replicas only for a recovery.
-pub fn surveyed_ranges(mut replicas: Vec<Survivor>) -> String {
-    replicas.retain(|replica| replica.parent.is_none());
-    replicas.sort_by_key(|replica| replica.applied.span.start.clone());
-    let row = |replica: &Survivor| {
-        let mut row = descriptor_row(&replica.applied);
-        row["applied_index"] = replica.applied_index.into();
-        row["last_index"] = replica.last.index.into();
-        row["quarantined"] = replica.quarantined.into();
-        row.to_string()
-    };
-    json_rows(replicas.iter().map(row).collect())
 }
 
 /// This node's part of SHOW RANGE LOG.

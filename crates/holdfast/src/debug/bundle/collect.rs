@@ -7,10 +7,9 @@ use base::NodeId;
 use base::env::Env;
 use futures::future::{join, join_all, join3};
 use serde_json::{Value, json};
-use server::debug_bundle::{BundleFile, json_text, surveyed_ranges};
+use server::debug_bundle::{BundleFile, json_text};
 use server::membership::admin::{self, AdminError};
 use server::membership::join_service::{Answer, NodeStatus, Question};
-use server::repair::{RepairAnswer, RepairQuestion};
 use tokio::time::Instant;
 
 use crate::options::NodeOptions;
@@ -109,12 +108,6 @@ impl Source<'_> {
     async fn file(&self, file: BundleFile) -> Result<String, Gap> {
         match self.ask(Question::BundleFile(file)).await {
             Ok(Answer::BundleFile(content)) => content.map_err(Gap::fixed),
-            Err(AdminError::TooOld { .. }) if file == BundleFile::Ranges => {
-                match self.ask(Question::Repair(RepairQuestion::Survey)).await {
-                    Ok(Answer::Repair(RepairAnswer::Survey(survey))) => Ok(surveyed_ranges(survey.replicas)),
-                    other => Err(Gap::of(other)),
-                }
-            }
             other => Err(Gap::of(other)),
         }
     }
