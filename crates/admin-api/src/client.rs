@@ -95,9 +95,8 @@ impl Client {
                 rpc::connect(&self.env, &self.addr).await.map_err(|error| self.silent(error.why))?;
             match method(AdminClient::new(channel).max_decoding_message_size(rpc::ANSWER_BYTES_MAX)).await {
                 Ok(response) => Ok(response.into_inner()),
-                Err(status) if status.code() == Code::Unimplemented => {
- Err(self.silent("the node runs an older release of Holdfast, which lacks this call".to_owned()))
-}
+                Err(status) if status.code() == Code::Unimplemented => Err(self
+                    .silent("the node runs an older release of Holdfast, which lacks this call".to_owned())),
                 Err(status) => Err(self.failure(&status)),
             }
         };

@@ -54,7 +54,6 @@ mod node_catalog;
 pub mod notify;
 mod observer;
 mod older_definitions;
-mod open_writers;
 pub mod past;
 pub mod past_views;
 pub mod past_visibility;

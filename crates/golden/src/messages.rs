@@ -85,15 +85,20 @@ impl Recorded {
 
     /// Checks that the file has each variant of an enum, except the `later` ones, which the release does not know.
     pub fn has_variants<T: DeserializeOwned>(&self, later: &[&str]) {
-        // The error lists them: "unknown variant `?`, expected one of `A`, `B`".
-        let error = serde_json::from_str::<T>("\"?\"").err().expect("no variant has this name").to_string();
-        let variants: Vec<&str> = error.split('`').skip(3).step_by(2).collect();
-        let name = std::any::type_name::<T>();
-        assert!(!variants.is_empty(), "{name} is not an enum: {error}");
-        for variant in variants.into_iter().filter(|variant| !later.contains(variant)) {
-            let is_recorded = self.text.contains(&format!("\"{variant}\""));
-            assert!(is_recorded, "released nodes cannot read {name}::{variant}: {ADVICE}");
-        }
+        has_variants::<T>(self.text, later);
+    }
+}
+
+/// [`Recorded::has_variants`] for the text of several files.
+pub fn has_variants<T: DeserializeOwned>(text: &str, later: &[&str]) {
+    // The error lists them: "unknown variant `?`, expected one of `A`, `B`".
+    let error = serde_json::from_str::<T>("\"?\"").err().expect("no variant has this name").to_string();
+    let variants: Vec<&str> = error.split('`').skip(3).step_by(2).collect();
+    let name = std::any::type_name::<T>();
+    assert!(!variants.is_empty(), "{name} is not an enum: {error}");
+    for variant in variants.into_iter().filter(|variant| !later.contains(variant)) {
+        let is_recorded = text.contains(&format!("\"{variant}\""));
+        assert!(is_recorded, "released nodes cannot read {name}::{variant}: {ADVICE}");
     }
 }
 

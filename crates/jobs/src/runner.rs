@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use base::Timestamp;
 use base::metrics::FloatGauge;
-use base::version::Version;
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use tokio::time::Instant;
@@ -245,9 +244,7 @@ impl Runner {
 
     /// Claims the job if it is free, and as many of its pieces as this node has room for.
     async fn claim(&self, job: &Job, live: &LiveRecords, now: Timestamp) -> txn::Result<()> {
-        // A node may learn of the raised cluster version after another one has made a job. Its worker would fail the job.
-        let knows_jobs = self.jobs.coordinator.settings().version.is_active(Version::RELEASE_0_3);
-        let Some(worker) = self.kinds.worker(&job.kind).filter(|_| knows_jobs) else { return Ok(()) };
+        let Some(worker) = self.kinds.worker(&job.kind) else { return Ok(()) };
         let id = TaskId { job: job.id, piece: None };
         if self.is_free(id, &job.claim, now) {
             let holder = self.new_holder();

@@ -99,7 +99,7 @@ pub struct View {
     pub targets: Vec<Target>,
     /// Ranges whose merge into their left neighbour has failed a short time ago.
     pub failed_merges: BTreeSet<GroupId>,
-    /// Whether the setting and the cluster version let ranges share Raft groups.
+    /// Whether the setting lets ranges share Raft groups.
     pub shares_groups: bool,
     /// The Raft groups with several ranges. Each is one entry of `ranges`.
     pub raft_groups: BTreeMap<GroupId, RangeDescriptor>,
@@ -272,7 +272,7 @@ pub enum Change {
         /// The version of its descriptor.
         generation: u64,
     },
-    /// The ranges of another Raft group join that of this one. Since cluster version 8.
+    /// The ranges of another Raft group join that of this one.
     Join {
         /// The other group.
         right: GroupId,
@@ -313,15 +313,15 @@ pub enum Reason {
     Clients,
     /// One node has more load than another.
     Load,
-    /// The other node leads ranges of its cohort. Only since cluster version 6, because there are no cohorts before.
+    /// The other node leads ranges of its cohort.
     Together,
-    /// A node lacks CPU time. This and the next two only since cluster version 7, because there are no trials before.
+    /// A node lacks CPU time.
     Full,
     /// Most commits write on both sides of a boundary.
     Divided,
     /// A trial has not helped.
     Undo,
-    /// Transactions use two Raft groups together. Since cluster version 8.
+    /// Transactions use two Raft groups together.
     Join,
 }
 

@@ -7,15 +7,12 @@
 //! All system keys are written in ordinary transactions, so no invariant needs two of them in one range. The catalog stays
 //! together because DDL then commits with one log entry, and leaves no intent on the version that all transactions read.
 
-use base::version::{ClusterVersion, Version};
 use base::{Key, Span};
 use catalog::keys;
 
 /// The part of a range in which to look for a split key. It may be empty.
-///
-/// Nodes of earlier releases expect the catalog in the first range, for their readiness and after the loss of a quorum.
-pub fn divisible(range: &Span, version: &ClusterVersion) -> Span {
-    if version.is_active(Version::RELEASE_0_4) && !keys::whole_catalog().contains_span(range) {
+pub fn divisible(range: &Span) -> Span {
+    if !keys::whole_catalog().contains_span(range) {
         return range.clone();
     }
     Span::new(range.start.clone().max(keys::first_row()), range.end.clone())
@@ -32,9 +29,9 @@ pub fn boundary(range: &Span, at: Key) -> Option<Key> {
 }
 
 /// Whether a range may begin at this key.
-pub fn may_begin_range(at: &Key, version: &ClusterVersion) -> bool {
+pub fn may_begin_range(at: &Key) -> bool {
     let catalog = keys::whole_catalog();
-    *at >= catalog.end || (*at <= catalog.start && version.is_active(Version::RELEASE_0_4))
+    *at >= catalog.end || *at <= catalog.start
 }
 
 /// Whether the cluster could go on if these keys were lost. Advisory locks end with the restart of their nodes, and counters
@@ -52,27 +49,22 @@ mod tests {
 
     #[test]
     fn the_catalog_stays_in_one_range() {
-        let version = ClusterVersion::new(Version::RELEASE_0_4);
         let catalog = keys::whole_catalog();
         let system = Span::new(Key::MIN, keys::first_row());
         for key in [keys::barriers(), keys::descriptor(DescriptorId(20_000)), keys::catalog_version()] {
-            assert!(!may_begin_range(&key, &version));
+            assert!(!may_begin_range(&key));
             assert_eq!(boundary(&Span::all(), key.clone()), Some(keys::first_row()));
             assert_eq!(boundary(&system, key.clone()), Some(catalog.start.clone()));
             assert_eq!(boundary(&catalog, key), None);
         }
-        assert!(divisible(&catalog, &version).is_empty());
+        assert!(divisible(&catalog).is_empty());
     }
 
     #[test]
-    fn other_system_keys_are_split_from_version_7_on() {
-        let version = ClusterVersion::new(Version::RELEASE_0_3);
+    fn other_system_keys_are_split_anywhere() {
         let sequence = keys::sequence(DescriptorId(20_000));
-        assert!(!may_begin_range(&sequence, &version) && may_begin_range(&keys::first_row(), &version));
-        assert_eq!(divisible(&Span::all(), &version).start, keys::first_row());
-        version.raise(Version::RELEASE_0_4);
-        assert!(may_begin_range(&sequence, &version));
-        assert_eq!(divisible(&Span::all(), &version), Span::all());
+        assert!(may_begin_range(&sequence) && may_begin_range(&keys::first_row()));
+        assert_eq!(divisible(&Span::all()), Span::all());
         assert_eq!(boundary(&Span::all(), sequence.clone()), Some(sequence));
     }
 }

@@ -37,7 +37,6 @@ use std::time::Duration;
 
 use admission::Cost;
 use base::trace::{self, Kind, SpanGuard};
-use base::version::Version;
 use base::{Key, Span, Timestamp, TxnId};
 use proto::{BoxFuture, KvError, LockStrength, Response, TxnRef};
 use smallvec::SmallVec;
@@ -487,8 +486,7 @@ impl Core {
     fn pack(&self, effect: &Effect, resolves: bool) -> Option<Vec<u8>> {
         // A prepare of a few wide rows would only be copied.
         let pays = resolves || (effect.lays && effect.writes.len() >= BULK_WRITES.get());
-        let is_allowed = self.settings.version.is_active(Version::RELEASE_0_4);
-        (pays && is_allowed && effect.writes.byte_len() >= PACKED_BYTES.get())
+        (pays && effect.writes.byte_len() >= PACKED_BYTES.get())
             .then(|| storage::mvcc::packed::pack(&effect.writes, resolves))
     }
 

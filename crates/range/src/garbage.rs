@@ -10,7 +10,6 @@
 use std::sync::Arc;
 
 use base::encoding::{put_u64, take_u64};
-use base::version::Version;
 use base::{GroupId, Key, Span, Timestamp};
 use proto::RangeDescriptor;
 use storage::keys::{RangeState, Suffix, range_state_key, split_mvcc};
@@ -157,11 +156,6 @@ impl GarbageTracker {
 }
 
 impl Core {
-    /// Whether the cluster version allows the record.
-    pub(crate) fn stores_garbage(&self) -> bool {
-        self.settings.version.is_active(Version::RELEASE_0_4)
-    }
-
     /// Counts the versions that a command hides, and its tombstones. Now and then it adds the record to the writes.
     pub(crate) fn note_garbage(&self, hidden: Garbage, footprint: &Footprint, writes: &mut WriteBatch) {
         let now = self.clock.last();
@@ -181,7 +175,7 @@ impl Core {
         }
         let bytes = tracker.record.estimate.bytes;
         let has_grown = |stored: u64| bytes.saturating_sub(stored) > stored.min(STORE_BYTES.get());
-        if tracker.stored_bytes.is_none_or(has_grown) && !writes.is_empty() && self.stores_garbage() {
+        if tracker.stored_bytes.is_none_or(has_grown) && !writes.is_empty() {
             tracker.record.put(writes, self.id);
             tracker.stored_bytes = Some(bytes);
         }
@@ -194,14 +188,12 @@ impl Core {
         child: &RangeDescriptor,
         writes: &mut WriteBatch,
     ) -> storage::Result<()> {
-        if self.stores_garbage() {
-            let mut answers = child.spans().iter().map(|span| reader.is_vacant(span));
-            let record = match answers.find(|is_vacant| *is_vacant != Ok(true)).unwrap_or(Ok(true))? {
-                true => GarbageRecord { swept: self.clock.last(), ..GarbageRecord::default() },
-                false => self.garbage.lock().record.clone(),
-            };
-            record.put(writes, child.id);
-        }
+        let mut answers = child.spans().iter().map(|span| reader.is_vacant(span));
+        let record = match answers.find(|is_vacant| *is_vacant != Ok(true)).unwrap_or(Ok(true))? {
+            true => GarbageRecord { swept: self.clock.last(), ..GarbageRecord::default() },
+            false => self.garbage.lock().record.clone(),
+        };
+        record.put(writes, child.id);
         Ok(())
     }
 
@@ -216,9 +208,7 @@ impl Core {
 
     /// A pass has reached this key.
     pub(crate) fn note_gc_position(&self, key: &Key) {
-        if self.settings.version.is_active(Version::RELEASE_0_5) {
-            self.garbage.lock().record.position = key.clone();
-        }
+        self.garbage.lock().record.position = key.clone();
     }
 }
 

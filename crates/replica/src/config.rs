@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use admission::Admission;
-use base::version::{ClusterVersion, Version};
 use storage::engine::share_of_block_cache;
 
 use crate::pending_writes::PendingWrites;
@@ -42,8 +41,6 @@ pub struct Config {
     pub log_bytes_kept: u64,
     /// How many bytes of snapshots this node sends per second; 0 = no limit.
     pub snapshot_bytes_per_second: u64,
-    /// Says which formats may be stored.
-    pub version: ClusterVersion,
     /// Snapshots are bulk work.
     pub admission: Admission,
     /// Counts the writes of the log.
@@ -92,7 +89,6 @@ impl Default for Config {
             log_bytes_flush: 128 << 20,
             log_bytes_kept: 1 << 30,
             snapshot_bytes_per_second: 0,
-            version: ClusterVersion::new(Version::NEWEST),
             admission: Admission::default(),
             pending_writes: PendingWrites::default(),
             head_cache_bytes: HEAD_CACHE_BYTES.get(),

@@ -180,7 +180,7 @@ impl Replica {
             neighbours: shared.neighbours.clone(),
             check_snapshots: shared.check_snapshots.clone(),
         };
-        let staging = Staging::new(id, data.clone(), shared.config.version.clone());
+        let staging = Staging::new(id, data.clone());
         let (machine, changes) = StateMachine::open(
             id,
             env.clone(),

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use base::env::{Blocking, Env, Lag, PhysicalClock};
 use base::metrics::Registry;
-use base::version::{ClusterVersion, Version};
 use base::{GroupId, Key, NodeId, Span, Timestamp};
 use bytes::Bytes;
 use hybrid_clock::Clock;
@@ -167,7 +166,6 @@ pub(crate) struct Setup {
     pub(crate) real: bool,
     /// Engines between the store and the disks.
     pub(crate) engines: Option<Engines>,
-    pub(crate) version: ClusterVersion,
 }
 
 impl Default for Setup {
@@ -182,7 +180,6 @@ impl Default for Setup {
             transport: None,
             real: false,
             engines: None,
-            version: ClusterVersion::new(Version::OLDEST),
         }
     }
 }
@@ -209,8 +206,7 @@ impl Setup {
             let ranges = (0..self.ranges).map(|i| part(&self.voters, i, self.ranges)).collect();
             bootstrap(&env, &engines, ranges, WriteBatch::new()).await.unwrap();
         }
-        let version = self.version.clone();
-        let settings = range::Settings { read_lease: READ_LEASE, version, ..range::Settings::default() };
+        let settings = range::Settings { read_lease: READ_LEASE, ..range::Settings::default() };
         let evaluators: Arc<dyn Evaluators> = match self.real {
             true => Arc::new(Ranges::new(clock.clone(), settings)),
             false => Arc::new(Counters),

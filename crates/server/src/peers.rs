@@ -24,7 +24,6 @@ mod job_peers;
 pub(crate) mod leaders;
 mod limited_calls;
 pub mod measurement;
-mod node_heartbeats;
 pub mod notifications;
 pub mod outage_log;
 pub mod range_lookup;
@@ -118,26 +117,26 @@ impl Peers {
     /// Calls another node, over the direct connection only.
     pub async fn call<T: DeserializeOwned>(&self, to: NodeId, call: &Ask<T>) -> Result<T, CallError> {
         self.counts.of(call.message()).inc();
-        self.call_since(to, call.since(), call).await
+        self.call_uncounted(to, call).await
     }
 
-    /// Sends a call that contains a message between replicas, of this kind and version. The appends of all ranges that
+    /// Sends a call that contains a message between replicas, of this kind. The appends of all ranges that
     /// wait for a node travel in one frame.
     pub async fn call_raft(
         &self,
         to: NodeId,
         kind: MessageKind,
-        since: Version,
         call: &Ask<Option<Bytes>>,
     ) -> Result<Option<Bytes>, CallError> {
         let calls = self.counts.of_raft(kind);
+        let since = call.since();
         if kind == MessageKind::Snapshot {
             calls.inc();
             return decode_reply(to, &self.network.call_bulk(to, since, &encode(call.message())).await?);
         }
         if kind != MessageKind::Append {
             calls.inc();
-            return self.call_since(to, since, call).await;
+            return self.call_uncounted(to, call).await;
         }
         self.counts.appends.inc();
         decode_reply(to, &self.network.call_batched(to, since, &encode(call.message()), calls).await?)
@@ -148,13 +147,9 @@ impl Peers {
         self.network.post(to, call.since(), &encode(call.message()), self.counts.of(call.message()));
     }
 
-    /// [`Peers::call`], for a call that contains a message of this version. The caller counts it.
-    async fn call_since<T: DeserializeOwned>(
-        &self,
-        to: NodeId,
-        since: Version,
-        call: &Ask<T>,
-    ) -> Result<T, CallError> {
+    /// [`Peers::call`] for a caller that counts the call itself.
+    async fn call_uncounted<T: DeserializeOwned>(&self, to: NodeId, call: &Ask<T>) -> Result<T, CallError> {
+        let since = call.since();
         let _trip = RoundTrip::begin();
         let calling = std::pin::pin!(async {
             if has_bulk_answer(call.message()) {

@@ -36,7 +36,6 @@ pub mod zones;
 
 use std::time::Duration;
 
-use base::version::{ClusterVersion, Version};
 pub use catalog::zone::RANGE_BYTES_MIN;
 
 use crate::settings::{MERGE_AFTER, RANGE_REQUESTS_MAX, SPLITS_BY_LOAD};
@@ -80,9 +79,9 @@ impl Limits {
         }
     }
 
-    /// Whether load is CPU time. Otherwise it is a number of requests: the operator wants that, or older nodes may run.
-    fn measures_cpu(&self, version: &ClusterVersion) -> bool {
-        self.requests.unwrap_or(0) == 0 && version.is_active(Version::RELEASE_0_4)
+    /// Whether load is CPU time. Otherwise it is a number of requests, because the operator wants that.
+    fn measures_cpu(&self) -> bool {
+        self.requests.unwrap_or(0) == 0
     }
 
     /// Whether the planner may split ranges of this node for their CPU time.

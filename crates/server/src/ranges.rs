@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::version::Version;
 use base::{GroupId, Key, Span};
 use catalog::Place;
 use proto::{
@@ -85,7 +84,7 @@ impl Ranges {
     /// # Errors
     /// If the range is unavailable for long.
     pub async fn split(&self, at: Key, mergeable: bool) -> Result<(), KvError> {
-        if !placement_planner::system_keys::may_begin_range(&at, self.statuses.peers.network().version()) {
+        if !placement_planner::system_keys::may_begin_range(&at) {
             let why = format!("no range may begin at the system key {at}");
             return Err(KvError::Unavailable { range: FIRST_RANGE, why });
         }
@@ -154,10 +153,6 @@ impl Ranges {
     }
 
     async fn allow_merge(&self, start: &Key, allowed: bool) -> Result<(), KvError> {
-        if !self.statuses.peers.network().version().is_active(Version::PLACEMENT) {
-            // Older nodes do not know the request, and no range has been allowed to merge yet.
-            return Ok(());
-        }
         let request = Request::Merge(MergeRequest::Allow(start.clone(), allowed));
         self.coordinator.sender().send(request).await.map(drop)
     }

@@ -25,7 +25,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::Span;
 use base::metrics::{Counter, Gauge, Registry};
-use base::version::{ClusterVersion, Version};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
@@ -47,9 +46,8 @@ base::threshold! {
     BLOCKS_BYTES: usize = 32 << 20, Bytes "storage.intent_blocks_bytes", drawn (4 << 10)..=(1 << 20);
 }
 
-/// When and how many blocks may be made.
+/// How many blocks may be made.
 pub struct BlockLimits {
-    version: ClusterVersion,
     bytes_max: usize,
     bytes: Gauge,
     intents: Counter,
@@ -57,9 +55,8 @@ pub struct BlockLimits {
 
 impl BlockLimits {
     /// For an engine with a block cache of this size; 0 if it has none.
-    pub fn new(version: ClusterVersion, cache_bytes: u64, metrics: &Registry) -> BlockLimits {
+    pub fn new(cache_bytes: u64, metrics: &Registry) -> BlockLimits {
         BlockLimits {
-            version,
             bytes_max: share_of_block_cache(cache_bytes, &BLOCKS_BYTES),
             bytes: metrics.gauge("storage_intent_blocks_bytes", &[], "Memory of the blocks of intents."),
             intents: metrics.counter(
@@ -97,7 +94,7 @@ impl IntentBlocks {
     /// # Errors
     /// If the blocks cannot be read.
     pub fn open(inner: Arc<dyn Engine>, limits: Option<BlockLimits>) -> Result<IntentBlocks> {
-        let none = || BlockLimits::new(ClusterVersion::new(Version::OLDEST), 0, &Registry::default());
+        let none = || BlockLimits { bytes_max: 0, bytes: Gauge::default(), intents: Counter::default() };
         let limits = limits.unwrap_or_else(none);
         let (lower, upper) = intent_blocks_span();
         let options = CursorOptions { bypass_cache: true, ..CursorOptions::within(lower, upper) };
@@ -136,14 +133,9 @@ impl IntentBlocks {
         self.state_at(self.epoch.load(Ordering::SeqCst))
     }
 
-    /// The memory that all blocks may have after a write.
-    fn bytes_max(&self) -> usize {
-        if self.limits.version.is_active(Version::RELEASE_0_5) { self.limits.bytes_max } else { 0 }
-    }
-
     /// Whether the batch writes an entry of a block, or may make a new block.
     fn concerns_blocks(&self, batch: &WriteBatch) -> bool {
-        rewrite::has_many_intents(batch) && self.bytes_max() > 0
+        rewrite::has_many_intents(batch) && self.limits.bytes_max > 0
             || self.state_now().is_some_and(|state| batch.iter().any(|op| state.blocks.is_written_by(op)))
     }
 
@@ -152,7 +144,7 @@ impl IntentBlocks {
     fn write_with(&self, batch: &WriteBatch, write: impl FnOnce(&WriteBatch) -> Result<()>) -> Result<()> {
         let mut next_number = self.next_number.lock();
         let blocks = self.state.read().blocks.clone();
-        let memory = (&self.limits.bytes, self.bytes_max());
+        let memory = (&self.limits.bytes, self.limits.bytes_max);
         let Some((rewritten, change)) =
             rewrite::rewrite(&*self.inner, &blocks, batch, memory, &mut next_number)
         else {

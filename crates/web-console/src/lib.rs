@@ -194,13 +194,8 @@ impl Visit<'_> {
 
     /// A warning that says what the page lacks, if nodes have not answered.
     fn missing(&self, nodes: &[base::NodeId], lacks: &str) -> Html {
-        let network = self.parts().ranges.peers.network();
-        let warning = |node: &base::NodeId| {
-            let is_old =
-                network.versions_of(*node).is_some_and(|its| its.newest < base::version::Version::PLACEMENT);
-            let why = if is_old { "runs an older binary" } else { "does not answer" };
-            layout::warning(format!("Node {} {why}. {lacks}", node.0))
-        };
+        let warning =
+            |node: &base::NodeId| layout::warning(format!("Node {} does not answer. {lacks}", node.0));
         nodes.iter().map(warning).collect()
     }
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use base::env::{Blocking, Env, PhysicalClock};
 use base::memory::Account;
-use base::version::{ClusterVersion, Version};
 use base::{Key, NodeId, ProcessId, Span, Timestamp};
 use bytes::Bytes;
 use jobs::{
@@ -149,24 +148,15 @@ pub struct Cluster {
 impl Cluster {
     /// The nodes 1 to 3 run jobs.
     pub fn new(permits: usize) -> Cluster {
-        Cluster::at_version(permits, &ClusterVersion::new(Version::NEWEST))
-    }
-
-    /// The same for nodes that know of this cluster version.
-    pub fn at_version(permits: usize, version: &ClusterVersion) -> Cluster {
-        Cluster::with_senders(permits, version, |kv| Arc::new(kv))
+        Cluster::with_senders(permits, |kv| Arc::new(kv))
     }
 
     /// The same for nodes whose requests each take this long. Those of the gateway take no time.
     pub fn far(permits: usize, delay: Duration) -> Cluster {
-        Cluster::with_senders(permits, &ClusterVersion::new(Version::NEWEST), |kv| Arc::new(Far(kv, delay)))
+        Cluster::with_senders(permits, |kv| Arc::new(Far(kv, delay)))
     }
 
-    fn with_senders(
-        permits: usize,
-        version: &ClusterVersion,
-        connect: impl Fn(LocalKv) -> Arc<dyn KvSender>,
-    ) -> Cluster {
+    fn with_senders(permits: usize, connect: impl Fn(LocalKv) -> Arc<dyn KvSender>) -> Cluster {
         let time = Arc::new(TokioClock(Instant::now()));
         let wall = time.clone();
         let clock = hybrid_clock::Clock::in_memory(Arc::new(move || wall.wall()), Duration::from_millis(250));
@@ -191,7 +181,7 @@ impl Cluster {
                 env: env.clone(),
                 node: NodeId(id),
                 process: ProcessId(1),
-                settings: txn::Settings { version: version.clone(), ..txn::Settings::default() },
+                settings: txn::Settings::default(),
                 registry: registry.clone(),
                 memory: Account::root("node", 1 << 30),
                 peers: None,

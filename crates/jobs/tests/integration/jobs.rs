@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use base::version::{ClusterVersion, Version};
 use jobs::{Action, Error, JobId, NewJob, State};
 use tokio::time::sleep;
 
@@ -29,18 +28,6 @@ async fn each_piece_runs_once_at_its_node() {
     assert_eq!((job.state, &job.result[..]), (State::Succeeded, &[0, 1, 2, 3, 4, 5][..]));
     assert_eq!(cluster.writers().await, [1, 2, 3, 1, 2, 3]);
     assert_eq!(cluster.script.begun.lock().len(), 6);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_claims_nothing_before_it_has_learned_of_the_version_for_jobs() {
-    let version = ClusterVersion::new(Version::OLDEST);
-    let cluster = Cluster::at_version(3, &version);
-    let id = cluster.gateway.submit(job_of(3), "u".into()).await.unwrap();
-    sleep(60 * SECOND).await;
-    assert_eq!(cluster.script.begun.lock().len(), 0);
-    version.raise(Version::NEWEST);
-    let job = tokio::time::timeout(10 * SECOND, cluster.gateway.wait(id)).await.unwrap().unwrap();
-    assert_eq!(job.state, State::Succeeded);
 }
 
 #[tokio::test(start_paused = true)]

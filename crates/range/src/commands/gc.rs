@@ -71,10 +71,8 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
     let is_whole = spans == core.served_span.read().descriptor.spans();
     if is_whole {
         core.garbage.lock().end_pass(threshold, left);
-        if core.stores_garbage() {
-            // Like any next write, this one stores the result.
-            core.write(&GcPiece { span: group.span.clone(), removals: WriteBatch::new() }).await?;
-        }
+        // Like any next write, this one stores the result.
+        core.write(&GcPiece { span: group.span.clone(), removals: WriteBatch::new() }).await?;
     }
     Ok(Response::Collected(collected))
 }

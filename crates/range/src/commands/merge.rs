@@ -13,7 +13,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use proto::wire::Durable as _;
@@ -125,9 +124,6 @@ fn freeze(eval: &mut Evaluation<'_>, merge: &Merge) -> Result<Response, KvError>
     let core = eval.core;
     if !merge.is_possible() || *core.served_span.read().descriptor != merge.right {
         return Err(core.unavailable("it has changed since the merge was planned"));
-    }
-    if merge.is_join && !core.settings.version.is_active(Version::RELEASE_0_5) {
-        return Err(core.unavailable("ranges share a Raft group only from cluster version 8 on"));
     }
     if !merge.is_join && !is_allowed(eval, core.id)? {
         return Err(core.unavailable("it was split off on request"));

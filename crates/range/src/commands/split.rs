@@ -15,7 +15,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use base::{GroupId, Span};
 use proto::wire::replication::Split;
 use proto::{KvError, LeaveRequest, RangeDescriptor, Response, SpanSet, SplitRequest};
@@ -55,9 +54,6 @@ pub(crate) async fn leave(
     LeaveRequest { spans, child }: LeaveRequest,
 ) -> Result<Response, KvError> {
     core.chain.check()?;
-    if !core.settings.version.is_active(Version::RELEASE_0_5) {
-        return Err(core.unavailable("ranges share a Raft group only from cluster version 8 on"));
-    }
     let right = SpanSet::new(spans);
     let first = right.spans().first().ok_or_else(|| KvError::Corrupt("a leave without keys".to_owned()))?;
     let range = core.served_span.read().range_at(&first.start)?;

@@ -12,7 +12,7 @@ use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
 use crate::pushdown;
 
-/// A transaction must write a larger row: its gateway knows the limit that holds at the cluster version.
+/// A transaction must write a larger row: its gateway knows the limit that the memory of the nodes allows.
 const ROW_BYTES_MAX: u64 = 16 << 20;
 
 impl Write for UpdateRequest {

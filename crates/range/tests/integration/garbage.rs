@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use base::version::{ClusterVersion, Version};
 use base::{Span, TxnId};
 use proto::{GcRequest, Request, Response};
 use range::Settings;
@@ -14,8 +13,7 @@ use crate::support::*;
 
 /// A range with these versions, whose passes check ten entries at a time.
 fn filled(versions: impl Iterator<Item = (String, u64)>) -> World {
-    let version = ClusterVersion::new(Version::NEWEST);
-    let w = world_with(&[], Settings { scan_rows_per_turn: 10, version, ..settings() });
+    let w = world_with(&[], Settings { scan_rows_per_turn: 10, ..settings() });
     let mut batch = WriteBatch::new();
     for (name, at) in versions {
         write::put_version(&mut batch, name.as_bytes(), ts(at), TxnId(1), Some(b"v"));

@@ -32,9 +32,6 @@ base::threshold! {
     BUDGET_BYTES: usize = 32 << 20, Bytes "raft.node_window_bytes", drawn 512..=(256 << 10);
 }
 
-/// The time limit of a notice to an older node, which answers it.
-const ANSWER_WAIT_MAX: Duration = Duration::from_millis(500);
-
 /// The nodes to which this node has sent Raft messages.
 #[derive(Default)]
 pub(crate) struct FollowerNodes(Mutex<BTreeMap<NodeId, Arc<FollowerNode>>>);
@@ -112,11 +109,10 @@ impl FollowerNode {
         quiescent: Arc<AtomicBool>,
         is_urgent: bool,
     ) {
-        let may_wait = !is_urgent && self.takes_batches();
         let now = Instant::now();
         let mut notices = self.notices.lock();
         let earliest = now + DEFER_FOR.get();
-        let due = if may_wait { earliest.max(now + NOTICE_WAIT_MAX.get()) } else { earliest };
+        let due = if is_urgent { earliest } else { earliest.max(now + NOTICE_WAIT_MAX.get()) };
         let mut notice = Notice { request, quiescent, earliest, due };
         if let Some(replaced) = notices.waiting.get(&group) {
             notice.earliest = replaced.earliest;
@@ -166,20 +162,9 @@ impl FollowerNode {
 
     /// If a notice is lost, the next heartbeat of its range contains the commit index.
     fn send(&self, notices: Vec<(GroupId, Message)>) {
-        if notices.is_empty() {
-            return;
+        if !notices.is_empty() {
+            self.transport.tell_committed(self.node, notices);
         }
-        if self.takes_batches() {
-            return self.transport.tell_committed(self.node, notices);
-        }
-        for (range, message) in notices {
-            let calling = self.transport.call(self.node, range, message, ANSWER_WAIT_MAX);
-            self.env.spawn("commit-notice", async move { drop(calling.await) });
-        }
-    }
-
-    fn takes_batches(&self) -> bool {
-        self.transport.round_trip(self.node).is_some()
     }
 }
 
@@ -227,10 +212,6 @@ mod tests {
             within: Duration,
         ) -> BoxFuture<'static, Result<Reply, TransportError>> {
             NoTransport.call(to, group, message, within)
-        }
-
-        fn round_trip(&self, _: NodeId) -> Option<Duration> {
-            Some(Duration::ZERO)
         }
 
         fn tell_committed(&self, _: NodeId, notices: Vec<(GroupId, Message)>) {

@@ -4,7 +4,6 @@
 //! `proto::wire::message`.
 
 use base::NodeId;
-use base::version::Version;
 use bytes::Bytes;
 use openraft::raft::{
     AppendEntriesRequest, SnapshotResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest,
@@ -91,22 +90,6 @@ fn malformed(why: String) -> WireError {
 }
 
 impl Message {
-    /// The oldest version that knows this message.
-    pub fn since(&self) -> Version {
-        match self.0 {
-            Request::Append(..)
-            | Request::Vote(..)
-            | Request::PreVote(_)
-            | Request::Transfer(_)
-            | Request::Piece(_)
-            | Request::Snapshot(..)
-            | Request::Here(_)
-            | Request::Which(_) => Version::INITIAL,
-            Request::LogLost => Version::PLACEMENT,
-            Request::Pipelined(..) => Version::RELEASE_0_4,
-        }
-    }
-
     /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
         let id = |id: &Option<_>| id.as_ref().map(log_id_from);
@@ -168,22 +151,6 @@ impl Message {
 }
 
 impl Reply {
-    /// This reply, or the closest one that its receiver understands; `None` is the reply of a node without a replica.
-    pub fn for_receiver(self, understands: impl Fn(Version) -> bool) -> Option<Reply> {
-        match self.0 {
-            Response::Append(_)
-            | Response::Vote(_)
-            | Response::Transfer(_)
-            | Response::Piece(_)
-            | Response::Snapshot(_)
-            | Response::Range(_) => Some(self),
-            Response::Unapplied | Response::LogLost if understands(Version::PLACEMENT) => Some(self),
-            // The entries were accepted. Without this answer the leader would lose its lease.
-            Response::Unapplied => Some(Reply(Response::Append(Appended::Success))),
-            Response::LogLost => None,
-        }
-    }
-
     /// Encodes the reply.
     pub fn encode(&self) -> Vec<u8> {
         let id = |id: &Option<_>| id.as_ref().map(log_id_from);
@@ -254,32 +221,27 @@ mod tests {
         let mut recorded = Recorded::read("testdata/messages-4.txt");
         for sent in recorded.check("message", decode::<Sent>, encode) {
             let message = Message::decode(&encode(&sent)).expect("a message");
-            assert_eq!((message.encode(), message.since()), (encode(&sent), Version::INITIAL));
+            assert_eq!(message.encode(), encode(&sent));
             if matches!(sent, Sent::Append(_)) {
                 // A pipelined append differs only in the number of its variant.
                 let mut bytes = encode(&sent);
                 bytes[0] = 9;
                 let pipelined = Message::decode(&bytes).expect("a message");
-                assert_eq!((pipelined.encode(), pipelined.since()), (bytes, Version::RELEASE_0_4));
+                assert_eq!(pipelined.encode(), bytes);
             }
         }
         for answered in recorded.check("reply", decode::<Answered>, encode) {
             let reply = Reply::decode(&encode(&answered)).expect("a reply");
-            assert_eq!(reply.for_receiver(|_| false).map(|reply| reply.encode()), Some(encode(&answered)));
+            assert_eq!(reply.encode(), encode(&answered));
         }
         recorded.has_variants::<Sent>(&["LogLost", "Pipelined"]);
         recorded.has_variants::<Answered>(&["LogLost", "Unapplied"]);
     }
 
     #[test]
-    fn a_leader_of_version_4_gets_only_replies_that_it_knows() {
-        let sent = |response, known: Version| {
-            Reply(response).for_receiver(|version| version <= known).map(|reply| reply.encode())
-        };
-        assert_eq!(sent(Response::Unapplied, Version::INITIAL), Some(encode(&Answered::Success)));
-        assert_eq!(sent(Response::LogLost, Version::INITIAL), None);
-        assert_eq!(sent(Response::Unapplied, Version::PLACEMENT), Some(encode(&Answered::Unapplied)));
-        assert_eq!(sent(Response::LogLost, Version::PLACEMENT), Some(encode(&Answered::LogLost)));
-        assert_eq!(Message(Request::LogLost).since(), Version::PLACEMENT);
+    fn messages_of_version_5_keep_their_bytes() {
+        assert_eq!(Message(Request::LogLost).encode(), [8]);
+        assert_eq!(Reply(Response::LogLost).encode(), [11]);
+        assert_eq!(Reply(Response::Unapplied).encode(), [12]);
     }
 }

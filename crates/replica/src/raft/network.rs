@@ -209,6 +209,12 @@ impl Message {
         matches!(self.0, Request::LogLost)
     }
 
+    /// Whether it is an append that was sent while others were in flight.
+    #[cfg(test)]
+    pub(crate) fn is_pipelined(&self) -> bool {
+        matches!(self.0, Request::Pipelined(..))
+    }
+
     /// If it ends a snapshot: the range's descriptor in the snapshot.
     pub(crate) fn snapshot_of(&self) -> Option<&RangeDescriptor> {
         match &self.0 {
@@ -330,22 +336,22 @@ pub trait Transport: Send + Sync + 'static {
         within: Duration,
     ) -> BoxFuture<'static, Result<Reply, TransportError>>;
 
-    /// The round trip to a node that takes pipelined appends and [`Transport::tell_committed`]. `None` for other nodes.
+    /// The round trip to a node. `None` without a connection.
     fn round_trip(&self, _to: NodeId) -> Option<Duration> {
         None
     }
 
-    /// Sends appends without entries that need no reply, to a node that has a [`Transport::round_trip`]. They may get lost.
+    /// Sends appends without entries that need no reply. They may get lost.
     fn tell_committed(&self, _to: NodeId, _notices: Vec<(GroupId, Message)>) {}
 
     /// Sends the heartbeats of many ranges in one call, over the direct connection. The future gives `None` if there is no
-    /// reply. There is no future if the node is not known to understand the call.
+    /// reply.
     fn node_heartbeat(
         &self,
         _to: NodeId,
         _heartbeat: NodeHeartbeat,
-    ) -> Option<BoxFuture<'static, Option<NodeHeartbeatReply>>> {
-        None
+    ) -> BoxFuture<'static, Option<NodeHeartbeatReply>> {
+        Box::pin(async { None })
     }
 
     /// Sends closed timestamps of ranges to a node that has replicas of them. The message may get lost.

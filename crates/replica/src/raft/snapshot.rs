@@ -11,14 +11,13 @@
 //!   - An empty replica has no old data to keep, so it ingests them before the mark. After a crash in between they
 //!     belong to no replica, and the next start deletes them.
 //!   - Any other replica ingests them after the mark, and [retains](storage::retained) them while the mark exists
-//!     (CU1 to CU3). Before cluster version 7 it leaves them in the pieces.
+//!     (CU1 to CU3).
 //!
 //! Neither side has more than a few pieces in memory. Staged pieces that were never installed are deleted with the next
 //! snapshot of the range, or at the next start.
 
 use std::sync::{Arc, Weak};
 
-use base::version::{ClusterVersion, Version};
 use base::{GroupId, Span};
 use parking_lot::Mutex;
 use proto::wire::Durable;
@@ -32,7 +31,8 @@ use crate::incoming_snapshots::Claim;
 use crate::missing_spans;
 use crate::planted::{Bug, Bugs};
 
-/// The format of the mark that exists during an installation.
+/// The format of the mark that exists during an installation. All that is still to be written is in the pieces: releases
+/// up to 0.3.0 left the versions and intents there too.
 const MARK_FORMAT: u8 = 2;
 /// The same if the versions and intents are retained. Their receipt is staged after the last piece.
 const RETAINING_MARK_FORMAT: u8 = 3;
@@ -66,8 +66,8 @@ pub(crate) struct Staged {
     pub applied: Applied,
     /// The range's descriptor at the sender.
     pub descriptor: RangeDescriptor,
-    /// The versions and intents, if they are not in the pieces. An empty replica takes them when it ingests them.
-    sorted: Option<Arc<Mutex<Option<Sorted>>>>,
+    /// The versions and intents. An empty replica takes them when it ingests them.
+    sorted: Arc<Mutex<Option<Sorted>>>,
     /// While this exists, no other snapshot replaces these pieces.
     _in_use: Arc<()>,
     _claim: Option<Arc<Claim>>,
@@ -180,7 +180,6 @@ fn is_private(group: GroupId, space: Space, key: &[u8]) -> bool {
 pub(crate) struct Staging {
     group: GroupId,
     data: Arc<dyn Engine>,
-    version: ClusterVersion,
     progress: Mutex<Progress>,
 }
 
@@ -189,14 +188,14 @@ struct Progress {
     id: u64,
     /// The number of the next piece.
     next: u64,
-    /// Takes the versions and intents, unless they stay in the pieces.
+    /// Takes the versions and intents.
     writer: Option<Box<dyn SortedWriter>>,
     in_use: Weak<()>,
 }
 
 impl Staging {
-    pub fn new(group: GroupId, data: Arc<dyn Engine>, version: ClusterVersion) -> Staging {
-        Staging { group, data, version, progress: Mutex::default() }
+    pub fn new(group: GroupId, data: Arc<dyn Engine>) -> Staging {
+        Staging { group, data, progress: Mutex::default() }
     }
 
     /// Stages a piece. `false` if it does not follow the last one: the sender has to start again.
@@ -209,22 +208,18 @@ impl Staging {
             }
             let (start, end) = keys::staged_span(self.group);
             batch.delete_range(Space::Local, &start, &end);
-            let descriptor =
-                self.data.get(Space::Local, &keys::range_state_key(self.group, RangeState::Descriptor))?;
-            let ingests = descriptor.is_none() || self.version.is_active(Version::RELEASE_0_4);
-            progress.writer = ingests.then(|| self.data.sorted_writer());
+            progress.writer = Some(self.data.sorted_writer());
         } else if (progress.id, progress.next) != (id, number) || number == CLOSED {
             // `true` if this is the last piece again, because the answer was lost.
             return Ok(progress.id == id && progress.next.checked_sub(1) == Some(number));
         }
         // After an error the snapshot has to start again: the writer may have a part of the piece.
-        let mut writer = progress.writer.take();
+        let Some(mut writer) = progress.writer.take() else { return Ok(false) };
         progress.next = CLOSED;
-        let rest = writer.as_mut().map(|writer| divert(writes, &mut **writer)).transpose()?;
-        let staged = rest.as_ref().map_or(writes, WriteBatch::as_bytes);
-        batch.put(Space::Local, &keys::staged_key(self.group, number), staged);
+        let rest = divert(writes, &mut *writer)?;
+        batch.put(Space::Local, &keys::staged_key(self.group, number), rest.as_bytes());
         self.data.write(&batch)?;
-        (progress.id, progress.next, progress.writer) = (id, number + 1, writer);
+        (progress.id, progress.next, progress.writer) = (id, number + 1, Some(writer));
         Ok(true)
     }
 
@@ -244,8 +239,8 @@ impl Staging {
             return Ok(None);
         }
         progress.next = CLOSED;
-        let sorted = progress.writer.take().map(SortedWriter::finish).transpose()?;
-        let sorted = sorted.map(|sorted| Arc::new(Mutex::new(Some(sorted))));
+        let Some(writer) = progress.writer.take() else { return Ok(None) };
+        let sorted = Arc::new(Mutex::new(Some(writer.finish()?)));
         let in_use = Arc::new(());
         progress.in_use = Arc::downgrade(&in_use);
         Ok(Some(Staged { pieces, applied, descriptor, sorted, _in_use: in_use, _claim: None }))
@@ -295,23 +290,18 @@ pub(crate) fn install(
     let new = &staged.descriptor;
     let mut batch = WriteBatch::new();
     let mut receipt = None;
-    match (&staged.sorted, old) {
-        (Some(sorted), None) => {
-            ingest(data, new, &mut sorted.lock())?;
-            batch.delete(Space::Local, &keys::staged_key(group, INGESTING));
-        }
-        (Some(sorted), Some(_)) => {
-            let sorted = sorted.lock();
-            let used = || Error::Corrupt(format!("the snapshot of {group} was ingested by an empty replica"));
-            // CU1
-            let retained = retained::retain(data, sorted.as_ref().ok_or_else(used)?)?;
-            batch.put(Space::Local, &keys::staged_key(group, staged.pieces), &retained);
-            receipt = Some(retained);
-        }
-        (None, _) => {}
+    if old.is_none() {
+        ingest(data, new, &mut staged.sorted.lock())?;
+        batch.delete(Space::Local, &keys::staged_key(group, INGESTING));
+    } else {
+        let sorted = staged.sorted.lock();
+        let used = || Error::Corrupt(format!("the snapshot of {group} was ingested by an empty replica"));
+        // CU1
+        let retained = retained::retain(data, sorted.as_ref().ok_or_else(used)?)?;
+        batch.put(Space::Local, &keys::staged_key(group, staged.pieces), &retained);
+        receipt = Some(retained);
     }
-    let keeps_rows =
-        staged.sorted.is_some() && (old.is_none() || Bugs::default().has(Bug::SnapshotKeepsOldRows));
+    let keeps_rows = old.is_none() || Bugs::default().has(Bug::SnapshotKeepsOldRows);
     let replaced: SpanSet = old.into_iter().chain([new]).flat_map(RangeDescriptor::spans).cloned().collect();
     for DataSpan { space, start, end, .. } in range_spans(group, replaced.spans()) {
         if space != Space::Mvcc || !keeps_rows {
@@ -419,8 +409,7 @@ fn delete_staged(data: &dyn Engine) -> Result<()> {
 /// Transfers a snapshot without a network.
 #[cfg(test)]
 pub(crate) fn transfer(group: GroupId, from: Arc<dyn Snapshot>, to: Arc<dyn Engine>) -> Staged {
-    let (mut pieces, staging) =
-        (Pieces::new(group, from).unwrap(), Staging::new(group, to, ClusterVersion::new(Version::NEWEST)));
+    let (mut pieces, staging) = (Pieces::new(group, from).unwrap(), Staging::new(group, to));
     let mut number = 0;
     while let Some(piece) = pieces.next().unwrap() {
         assert!(staging.take(1, number, piece.as_bytes()).unwrap());
@@ -465,8 +454,8 @@ mod tests {
         all.into_iter().flatten().map(|(k, v)| (k.to_vec(), v.to_vec())).collect()
     }
 
-    fn staging(disk: &MemEngine, version: Version) -> Staging {
-        Staging::new(RANGE, Arc::new(disk.clone()), ClusterVersion::new(version))
+    fn staging(disk: &MemEngine) -> Staging {
+        Staging::new(RANGE, Arc::new(disk.clone()))
     }
 
     fn send(from: &MemEngine, to: &Staging, id: u64) -> Staged {
@@ -499,7 +488,7 @@ mod tests {
             left_over.put(Space::Mvcc, &keys::intent_key(b"c"), b"of an earlier replica");
             disk.write(&left_over).unwrap();
             let before = data(&disk);
-            let staged = send(&from, &staging(&disk, Version::NEWEST), 5);
+            let staged = send(&from, &staging(&disk), 5);
             assert_eq!(disk.dump(Space::Mvcc).len(), 1, "staged versions are not visible");
             let to = FaultEngine::new(Arc::new(disk.clone()));
             to.fail_nth(Call::Write, failing, Error::DiskFull);
@@ -521,20 +510,28 @@ mod tests {
     #[test]
     fn a_start_with_a_full_disk_deletes_staged_pieces() {
         let (from, disk) = (engine("m", (0..2000).map(|i| format!("b{i}"))), MemEngine::new());
-        send(&from, &staging(&disk, Version::NEWEST), 5);
+        send(&from, &staging(&disk), 5);
         assert!(!contents(&disk).is_empty());
         disk.set_capacity(Some(0));
         assert_eq!(recover_snapshots(&disk), Ok(()));
         assert!(contents(&disk).is_empty());
     }
 
+    /// Release 0.3.0 has staged the rows in the pieces, and has stopped after the mark.
     #[test]
     fn a_start_with_a_full_disk_finishes_an_installation() {
-        let from = engine("m", (0..2000).map(|i| format!("b{i}")));
-        let disk = engine("m", ["c".to_owned()].into_iter());
-        let staged = send(&from, &staging(&disk, Version::RELEASE_0_3), 5);
+        let (from, disk) = (engine("m", (0..2000).map(|i| format!("b{i}"))), MemEngine::new());
+        let mut pieces = Pieces::new(RANGE, from.snapshot().unwrap()).unwrap();
+        let mut left = WriteBatch::new();
+        let mut count = 0_u64;
+        while let Some(piece) = pieces.next().unwrap() {
+            left.put(Space::Local, &keys::staged_key(RANGE, count), piece.as_bytes());
+            count += 1;
+        }
+        let mark = [&[2][..], &count.to_be_bytes()].concat();
+        left.put(Space::Local, &keys::range_state_key(RANGE, RangeState::Replication), &mark);
+        disk.write_synced(&left).unwrap();
         disk.set_capacity(Some(0));
-        assert_eq!(install(&disk, RANGE, Some(&descriptor("m")), &staged), Err(Error::DiskFull));
         // If the reserve is too small, nothing is lost: a later start finishes it.
         disk.set_reserve(Some(0));
         assert_eq!(recover_snapshots(&disk), Err(Error::DiskFull));
@@ -546,16 +543,11 @@ mod tests {
     /// The receiver ends with the sender's data, whichever write a crash interrupts (CU1, CU2).
     #[test]
     fn a_snapshot_is_complete_after_a_crash_at_any_write() {
-        crash_at_each_write(Version::RELEASE_0_3, 2);
-        crash_at_each_write(Version::RELEASE_0_4, 3);
-    }
-
-    fn crash_at_each_write(version: Version, mark_format: u8) {
         let from = engine("m", (0..2000).map(|i| format!("b{i}")));
         let expected = contents(&from);
         for crash_after in 0.. {
             let disk = engine("z", (0..50).map(|i| format!("c{i}")).chain(["x".to_owned()]));
-            let staging = staging(&disk, version);
+            let staging = staging(&disk);
             let staged = send(&from, &staging, 5);
             assert!(!staging.take(6, 0, &[1]).unwrap(), "the pieces are in use");
             let to = FaultEngine::new(Arc::new(disk.clone()));
@@ -563,7 +555,7 @@ mod tests {
             let installed = install(&to, RANGE, Some(&descriptor("z")), &staged);
             let to = disk.fork_crashed();
             let begun = to.get(Space::Local, &keys::range_state_key(RANGE, RangeState::Replication)).unwrap();
-            assert!(begun.as_ref().is_none_or(|mark| mark[0] == mark_format && mark.len() == 9));
+            assert!(begun.as_ref().is_none_or(|mark| mark[0] == 3 && mark.len() == 9));
             recover_snapshots(&to).unwrap();
             let mut there = contents(&to);
             if installed.is_err() && begun.is_none() && there.len() < expected.len() {

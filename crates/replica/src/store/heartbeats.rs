@@ -115,9 +115,7 @@ async fn renew(shared: &Shared, node: NodeId, parts: Vec<(RangeHeartbeat, Arc<Le
     // LP4. All replicas of a node have the same clocks.
     let Some(sent) = parts.first().map(|(_, leader)| leader.replica.stamp()) else { return Vec::new() };
     let heartbeat = NodeHeartbeat { ranges: parts.iter().map(|(part, _)| *part).collect() };
-    let Some(calling) = shared.transport.node_heartbeat(node, heartbeat) else {
-        return parts.into_iter().map(|(_, leader)| leader).collect();
-    };
+    let calling = shared.transport.node_heartbeat(node, heartbeat);
     let reply = match tokio::time::timeout(shared.config.lease, calling).await {
         Ok(Some(reply)) => reply,
         _ if shared.bugs.has(Bug::SilenceRenewsLease) => NodeHeartbeatReply { exceptions: BTreeMap::new() },

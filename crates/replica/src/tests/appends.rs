@@ -8,23 +8,20 @@ use base::{GroupId, NodeId};
 use proto::BoxFuture;
 use tokio::time::{Instant, sleep};
 
-use super::three::TestNetwork;
+use super::three::{TestNetwork, refuse_all};
 use crate::planted::{Bug, Bugs};
 use crate::raft::{Message, MessageKind, Reply, Transport, TransportError};
 use crate::testing::{Disks, R1, Setup, count, increment};
-use crate::{Closed, Store};
+use crate::{Closed, NodeHeartbeat, NodeHeartbeatReply, Store};
 
 const ROUND_TRIP: Duration = Duration::from_millis(60);
 
 /// How the links behave, and what they have carried.
 #[derive(Default)]
 struct Links {
-    /// All followers have the binary of version 6.
-    are_old: bool,
     /// Each third append is late, so that the next ones overtake it.
     reorder: bool,
     appends: AtomicU64,
-    pipelined: AtomicU64,
     /// Pipelined appends that a follower has refused.
     refused: AtomicU64,
     /// Messages that say that a follower has lost its log.
@@ -44,9 +41,8 @@ impl Transport for Observed {
     ) -> BoxFuture<'static, Result<Reply, TransportError>> {
         let links = self.1.clone();
         let is_append = message.kind() == MessageKind::Append;
-        let is_pipelined = is_append && message.since() > base::version::Version::RELEASE_0_3;
+        let is_pipelined = message.is_pipelined();
         let is_late = is_append && links.appends.fetch_add(1, Relaxed) % 3 == 1 && links.reorder;
-        links.pipelined.fetch_add(u64::from(is_pipelined), Relaxed);
         links.verdicts.fetch_add(u64::from(message.says_log_lost()), Relaxed);
         let calling = self.0.call(to, group, message, within);
         Box::pin(async move {
@@ -60,12 +56,20 @@ impl Transport for Observed {
     }
 
     fn round_trip(&self, to: NodeId) -> Option<Duration> {
-        self.0.round_trip(to).filter(|_| !self.1.are_old)
+        self.0.round_trip(to)
     }
 
     fn tell_committed(&self, to: NodeId, notices: Vec<(GroupId, Message)>) {
         self.1.notices.fetch_add(1, Relaxed);
         self.0.tell_committed(to, notices);
+    }
+
+    fn node_heartbeat(
+        &self,
+        _: NodeId,
+        heartbeat: NodeHeartbeat,
+    ) -> BoxFuture<'static, Option<NodeHeartbeatReply>> {
+        refuse_all(&heartbeat)
     }
 
     fn tell_closed(&self, to: NodeId, closed: Vec<Closed>) {
@@ -140,15 +144,6 @@ async fn a_write_beside_others_takes_one_round_trip() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_older_follower_gets_one_append_at_a_time() {
-    let (round_trips, links) = run(Links { are_old: true, ..Links::default() }, Bugs::default()).await;
-    println!("round trips: median {}, most {:?}", round_trips[150], round_trips.last());
-    assert_eq!(round_trips.len(), 300);
-    assert_eq!([links.pipelined.load(Relaxed), links.notices.load(Relaxed)], [0, 0]);
-    assert!(links.appends.load(Relaxed) < 40);
-}
-
-#[tokio::test(start_paused = true)]
 async fn an_append_that_overtakes_another_waits_and_condemns_no_follower() {
     let outcome = |bugs: Bugs| async move {
         let (round_trips, links) = run(Links { reorder: true, ..Links::default() }, bugs).await;
@@ -165,16 +160,14 @@ async fn an_append_that_overtakes_another_waits_and_condemns_no_follower() {
 
 #[tokio::test(start_paused = true)]
 async fn followers_learn_of_the_last_commit_without_a_heartbeat() {
-    for are_old in [false, true] {
-        let cluster = Cluster::start(Links { are_old, ..Links::default() }, Bugs::default()).await;
-        let before = cluster.links.notices.load(Relaxed);
-        cluster.leader.replica(R1).unwrap().group().allow_heartbeats(false);
-        assert_eq!(cluster.write(20).await.len(), 20);
-        sleep(ROUND_TRIP * 3).await;
-        assert_eq!(cluster.applied(), [21; 3]);
-        assert_eq!(cluster.links.notices.load(Relaxed) - before, if are_old { 0 } else { 2 });
-        cluster.network.shutdown().await;
-    }
+    let cluster = Cluster::start(Links::default(), Bugs::default()).await;
+    let before = cluster.links.notices.load(Relaxed);
+    cluster.leader.replica(R1).unwrap().group().allow_heartbeats(false);
+    assert_eq!(cluster.write(20).await.len(), 20);
+    sleep(ROUND_TRIP * 3).await;
+    assert_eq!(cluster.applied(), [21; 3]);
+    assert_eq!(cluster.links.notices.load(Relaxed) - before, 2);
+    cluster.network.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]

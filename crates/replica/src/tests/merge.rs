@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use base::version::Version;
 use base::{GroupId, Key, NodeId, Timestamp};
 use proto::{KvError, Merge, MergeRequest, RangeDescriptor, Request, Response};
 use storage::keys::{self, RangeState};
@@ -166,9 +165,6 @@ const FAULTS: [Fault; 9] = [
 /// merged.
 async fn merge_with(bugs: Bugs, is_join: bool, fault: Fault, after: u64) -> Result<bool, String> {
     let (mut cluster, leader, merge) = Cluster::with_two_ranges(bugs, LONG_LOGS).await;
-    if is_join {
-        cluster.version.raise(Version::RELEASE_0_5);
-    }
     let (store, network) = (cluster.store(leader), cluster.network.clone());
     let Merge { left, right, .. } = Merge::clone(&merge);
     let merging = tokio::spawn(async move {
@@ -242,17 +238,6 @@ async fn a_fault_at_any_step_of_a_join_leaves_one_raft_group_or_two_with_all_row
     assert_eq!(with_every_fault(&Bugs::default(), true, &FAULTS).await, Ok(()));
     let found = with_every_fault(&Bugs::planted(Bug::MergeBeforeDurable), true, &[Fault::AllCrash]).await;
     assert!(found.unwrap_err().contains("could not apply"));
-}
-
-/// A node of release 0.4.0 would apply a join as a merge.
-#[tokio::test(start_paused = true)]
-async fn a_join_is_refused_before_cluster_version_8() {
-    let (cluster, leader, merge) = Cluster::with_two_ranges(Bugs::default(), LONG_LOGS).await;
-    cluster.version.raise(Version::RELEASE_0_4);
-    let Merge { left, right, .. } = *merge;
-    let ready = async |merge: Merge, frozen| cluster.all_ready(&merge, frozen).await;
-    let refusal = cluster.store(leader).unite((left, right), true, ready).await.unwrap_err();
-    assert!(refusal.to_string().contains("only from cluster version 8 on"), "{refusal}");
 }
 
 /// M2.

@@ -224,7 +224,7 @@ async fn a_stopped_leader_is_replaced_although_its_node_runs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_with_an_older_binary_renews_the_lease() {
+async fn heartbeats_of_raft_renew_the_lease_after_a_refusal() {
     let cluster = Cluster::start(1, Bugs::default()).await;
     cluster.network.without_node_heartbeats(cluster.followers[0].node());
     cluster.network.cut(cluster.followers[1].node());

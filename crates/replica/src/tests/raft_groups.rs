@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use base::version::Version;
 use base::{GroupId, Key, NodeId, Span};
 use proto::{
     KvError, LeaveRequest, LockOptions, LockRequest, LockStrength, LockWait, Merge, MergeRequest,
@@ -38,7 +37,6 @@ impl Cluster {
     /// Five ranges, and their leader.
     async fn with_five_ranges(bugs: Bugs, log_bytes: (u64, u64)) -> (Cluster, NodeId) {
         let cluster = Cluster::start_with(bugs, log_bytes).await;
-        cluster.version.raise(Version::RELEASE_0_5);
         let (leader, _) = cluster.send(R1, commit(&["a", "g", "m", "p", "t"])).await;
         for (at, child) in [("t", T), ("p", P), ("m", M), ("g", G)] {
             cluster.send(R1, split(at, child)).await;
@@ -212,14 +210,6 @@ async fn a_long_snapshot_goes_on_after_a_broken_connection() {
     assert_eq!(sent().map(|(began, _)| began), Some(began));
     cluster.network.heal();
     assert!(cluster.catches_up(follower, leader).await);
-    cluster.network.shutdown().await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn no_range_gets_guests_below_cluster_version_8() {
-    let cluster = Cluster::start_with(Bugs::default(), LONG_LOGS).await;
-    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
-    assert!(matches!(cluster.store(leader).send(R1, leave("gm", 6)).await, Err(KvError::Unavailable { .. })));
     cluster.network.shutdown().await;
 }
 

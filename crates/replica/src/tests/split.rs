@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use base::env::Blocking;
-use base::version::{ClusterVersion, Version};
 use base::{GroupId, Key, NodeId, ProcessId, Timestamp, TxnId};
 use futures::future::join_all;
 use proto::{
@@ -129,8 +128,6 @@ pub(super) struct Cluster {
     /// `log_bytes_max` and `log_bytes_flush`.
     log_bytes: (u64, u64),
     bugs: Bugs,
-    /// The cluster version of all nodes. It begins as the oldest one.
-    pub(super) version: ClusterVersion,
     /// In bytes per second, for the nodes that are opened from now on.
     pub(super) snapshot_rate: u64,
     /// The same for [`Config::log_bytes_kept`].
@@ -147,9 +144,8 @@ impl Cluster {
 
     pub(super) async fn start_with(bugs: Bugs, log_bytes: (u64, u64)) -> Cluster {
         let disks = NODES.map(|_| Disks::default()).to_vec();
-        let version = ClusterVersion::new(Version::OLDEST);
         let (network, log_bytes_kept) = (TestNetwork::default(), Config::default().log_bytes_kept);
-        let cluster = Cluster { network, disks, log_bytes, bugs, version, snapshot_rate: 0, log_bytes_kept };
+        let cluster = Cluster { network, disks, log_bytes, bugs, snapshot_rate: 0, log_bytes_kept };
         for node in NODES {
             cluster.open(node).await;
         }
@@ -158,7 +154,7 @@ impl Cluster {
 
     pub(super) async fn open(&self, node: NodeId) -> Store {
         let mut setup = Setup { real: true, bugs: self.bugs.clone(), ..self.network.setup(node) };
-        (setup.version, setup.config.snapshot_bytes_per_second) = (self.version.clone(), self.snapshot_rate);
+        setup.config.snapshot_bytes_per_second = self.snapshot_rate;
         (setup.config.log_bytes_max, setup.config.log_bytes_flush) = self.log_bytes;
         setup.config.log_bytes_kept = self.log_bytes_kept;
         self.network.open_as(setup, &self.disks[node.0 as usize - 1]).await

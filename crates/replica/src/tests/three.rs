@@ -30,7 +30,7 @@ struct Net {
     no_requests: Option<NodeId>,
     /// The delay of each message, in addition to a millisecond.
     delay: Duration,
-    /// These nodes do not understand heartbeats between nodes.
+    /// These nodes refuse heartbeats between nodes.
     without_node_heartbeats: BTreeSet<NodeId>,
     /// Messages sent.
     sent: u64,
@@ -113,25 +113,25 @@ impl Transport for From {
         &self,
         to: NodeId,
         mut heartbeat: NodeHeartbeat,
-    ) -> Option<BoxFuture<'static, Option<NodeHeartbeatReply>>> {
+    ) -> BoxFuture<'static, Option<NodeHeartbeatReply>> {
         let (from, network) = (self.node, self.network.clone());
         let mut net = self.network.0.lock();
         if net.without_node_heartbeats.contains(&to) {
-            return None;
+            return refuse_all(&heartbeat);
         }
         net.sent += 1;
         let is_lost = net.no_requests == Some(to);
         let delay = net.delay + Duration::from_millis(1);
         let blocked = net.blocked.filter(|(node, _)| [from, to].contains(node)).map(|(_, range)| range);
         heartbeat.ranges.retain(|part| Some(part.range) != blocked);
-        Some(Box::pin(async move {
+        Box::pin(async move {
             let store = network.reach(from, to).filter(|_| !is_lost)?;
             tokio::time::sleep(delay).await;
             let mut reply = store.receive_heartbeat(from, &heartbeat);
             reply.exceptions.extend(blocked.map(|range| (range, Verdict::Refused)));
             tokio::time::sleep(delay).await;
             network.reach(to, from).map(|_| reply)
-        }))
+        })
     }
 
     fn tell_closed(&self, to: NodeId, closed: Vec<Closed>) {
@@ -139,6 +139,12 @@ impl Transport for From {
             store.learn_closed(&closed);
         }
     }
+}
+
+/// The reply that makes the leaders send heartbeats of Raft at once.
+pub(super) fn refuse_all(heartbeat: &NodeHeartbeat) -> BoxFuture<'static, Option<NodeHeartbeatReply>> {
+    let exceptions = heartbeat.ranges.iter().map(|part| (part.range, Verdict::Refused)).collect();
+    Box::pin(async move { Some(NodeHeartbeatReply { exceptions }) })
 }
 
 /// A node asks for votes until this is dropped.
@@ -184,7 +190,7 @@ impl TestNetwork {
         self.0.lock().delay = delay;
     }
 
-    /// From now on this node gets only heartbeats of Raft, like one with an older binary.
+    /// From now on this node gets only heartbeats of Raft.
     pub(super) fn without_node_heartbeats(&self, node: NodeId) {
         self.0.lock().without_node_heartbeats.insert(node);
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::SteadyClock;
 use crate::membership::Identity;
-use crate::membership::admin::{self, AdminError};
+use crate::membership::admin;
 use crate::membership::join_service::{Answer, Question};
 
 /// Enough for a new connection with TLS to a node that is 300 ms away.
@@ -28,14 +28,6 @@ pub struct ClockReading {
     pub machine: u64,
     /// Whether the node keeps to its time. `false` while it starts with a clock that it has not checked.
     pub is_held: bool,
-}
-
-/// What another node has answered.
-pub(super) enum Reply {
-    Time(OtherClock),
-    /// Its binary does not know the question.
-    TooOld,
-    Silent,
 }
 
 /// The clocks of another node, compared with the wall clock of this machine.
@@ -62,28 +54,26 @@ pub(super) fn is_majority(agreeing: usize, others: usize) -> bool {
     (agreeing + 1) * 2 > others + 1
 }
 
-pub(super) async fn ask(env: &Env, clock: &SteadyClock, me: Identity, addr: &str) -> Reply {
+/// The clocks of the node at this address, if it answers.
+pub(super) async fn ask(env: &Env, clock: &SteadyClock, me: Identity, addr: &str) -> Option<OtherClock> {
     let (wall_before, began) = (clock.machine().wall(), clock.machine().monotonic());
     let reading = match admin::ask(env, addr, Question::Clock, ANSWER_WITHIN).await {
         // The address may belong to this node by now, or to another cluster.
         Ok(Answer::Clock(Some(from), _)) if from.cluster != me.cluster || from.node == me.node => {
-            return Reply::Silent;
+            return None;
         }
         Ok(Answer::Clock(_, reading)) => reading,
-        Err(AdminError::TooOld { .. }) => return Reply::TooOld,
-        _ => return Reply::Silent,
+        _ => return None,
     };
     // Counted back from the answer, because the wall clock may have been set since the question.
     let answered = clock.machine().wall();
     let asked = answered.saturating_sub(clock.machine().monotonic().saturating_sub(began).as_nanos() as u64);
     // The clock may have been set because the machine was frozen. Then the answer is older than it seems.
     if Duration::from_nanos(asked.abs_diff(wall_before)) > STEP_MAX {
-        return Reply::Silent;
+        return None;
     }
     let offset = |there| Offset::measure(asked, there, answered);
-    let Some((node, machine)) = offset(reading.node).zip(offset(reading.machine)) else {
-        return Reply::Silent;
-    };
+    let (node, machine) = offset(reading.node).zip(offset(reading.machine))?;
     let correction = reading.is_held.then(|| i128::from(reading.node) - i128::from(reading.machine));
-    Reply::Time(OtherClock { node, machine, correction })
+    Some(OtherClock { node, machine, correction })
 }

@@ -14,7 +14,7 @@ use hybrid_clock::Clock;
 use rpc::NodeEntry;
 use tokio::time::Instant;
 
-use super::readings::{self, OtherClock, Reply};
+use super::readings::{self, OtherClock};
 use super::{RUNBOOK, SteadyClock};
 use crate::http::Health;
 use crate::membership::Identity;
@@ -126,22 +126,13 @@ impl StartCheck<'_> {
             asking.push(readings::ask(self.env, self.steady, self.me, addr));
         }
         let mut clocks = Vec::new();
-        let mut too_old = 0;
         while let Some(reply) = asking.next().await {
-            match reply {
-                Reply::Time(other) => clocks.push(other),
-                Reply::TooOld => too_old += 1,
-                Reply::Silent => {}
-            }
+            clocks.extend(reply);
             if readings::is_majority(self.agreeing(&clocks, self.steady.correction()), others.len()) {
                 return None;
             }
         }
-        // It is no use to wait for nodes that can never answer.
-        let agreeing = self.agreeing(&clocks, self.steady.correction());
-        let is_confirmed =
-            agreeing == clocks.len() && readings::is_majority(agreeing + too_old, others.len());
-        (!is_confirmed).then_some(clocks)
+        Some(clocks)
     }
 
     /// If the machines agree but the other nodes do not have the time of their machines, this node does as they do.

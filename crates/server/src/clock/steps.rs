@@ -11,7 +11,7 @@ use futures::future::join_all;
 use rpc::Network;
 use tokio::time::Instant;
 
-use super::readings::{self, Reply};
+use super::readings;
 use super::{RUNBOOK, SteadyClock};
 use crate::membership::Identity;
 
@@ -56,13 +56,11 @@ async fn machines_agree(env: &Env, clock: &SteadyClock, me: Identity, network: &
         asking.push(readings::ask(env, clock, me, addr));
     }
     let mut agreeing = 0;
-    for reply in join_all(asking).await {
-        match reply {
-            Reply::Time(other) if clock.agrees(other.machine, 0) => agreeing += 1,
-            // An older binary has the time of its machine. If that were the new time, this node would have followed it.
-            Reply::Time(_) | Reply::TooOld => return false,
-            Reply::Silent => {}
+    for other in join_all(asking).await.into_iter().flatten() {
+        if !clock.agrees(other.machine, 0) {
+            return false;
         }
+        agreeing += 1;
     }
     readings::is_majority(agreeing, others.len())
 }

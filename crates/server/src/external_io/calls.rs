@@ -3,13 +3,11 @@
 use std::convert::identity;
 use std::ops::Range;
 
-use base::version::Version;
 use bytes::Bytes;
 use external_storage::folder::{Piece, Upload};
 use external_storage::{Entry, Error, Folder, Store as _};
 
 use crate::peers::ask::calls;
-use crate::peers::calls::V6;
 
 base::threshold! {
     /// The largest part of a file, or of a list of files, in one message between nodes.
@@ -18,28 +16,28 @@ base::threshold! {
 
 calls! {
     /// A call to one folder.
-    pub enum FolderCall: Version, sent as FolderCall = identity, answered with (store: &Folder);
+    pub enum FolderCall, sent as FolderCall = identity, answered with (store: &Folder);
 
     /// Writes a file that fits into one message.
-    Put put(name: String, bytes: Bytes) -> Result<(), Error>, V6 => store.put(&name, bytes).await;
+    Put put(name: String, bytes: Bytes) -> Result<(), Error> => store.put(&name, bytes).await;
     /// Writes a piece at an offset.
-    WritePiece write_piece(upload: Upload, offset: u64, bytes: Bytes) -> Result<(), Error>, V6
+    WritePiece write_piece(upload: Upload, offset: u64, bytes: Bytes) -> Result<(), Error>
         => store.write_piece(upload, offset, bytes).await;
     /// Checks the pieces, and makes them the file.
-    FinishUpload finish_upload(upload: Upload) -> Result<(), Error>, V6 => store.finish_upload(upload).await;
+    FinishUpload finish_upload(upload: Upload) -> Result<(), Error> => store.finish_upload(upload).await;
     /// Removes the pieces.
-    CancelUpload cancel_upload(upload: Upload) -> Result<(), Error>, V6 => store.cancel_upload(upload).await;
+    CancelUpload cancel_upload(upload: Upload) -> Result<(), Error> => store.cancel_upload(upload).await;
     /// The start of this part of a file.
-    ReadPiece read_piece(name: String, part: Range<u64>) -> Result<Piece, Error>, V6
+    ReadPiece read_piece(name: String, part: Range<u64>) -> Result<Piece, Error>
         => {
             let end = part.end.min(part.start.saturating_add(PIECE_BYTES.get() as u64));
             store.read_piece(&name, Some(part.start..end)).await
         };
     /// The page of a list that follows the name `after`, and whether more may follow.
-    List list { folder: String, after: String } -> Result<(Vec<Entry>, bool), Error>, V6
+    List list { folder: String, after: String } -> Result<(Vec<Entry>, bool), Error>
         => store.list_page(&folder, &after, PIECE_BYTES.get()).await;
     /// Deletes a file.
-    Delete delete(name: String) -> Result<(), Error>, V6 => store.delete(&name).await;
+    Delete delete(name: String) -> Result<(), Error> => store.delete(&name).await;
 }
 
 impl FolderCall {

@@ -13,7 +13,6 @@ use bytes::Bytes;
 use external_storage::folder::Upload;
 use external_storage::{Entry, Error, Store};
 use proto::BoxFuture;
-use rpc::CallError;
 use serde::de::DeserializeOwned;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
@@ -51,15 +50,12 @@ impl RemoteFolder {
                 let _permit = if has_piece { self.permits.acquire().await.ok() } else { None };
                 self.peers.call_around(self.node, &call).await
             };
-            let error = match timeout(ANSWER_WITHIN, calling).await {
+            match timeout(ANSWER_WITHIN, calling).await {
                 Ok(Ok(answer)) => return answer.map_err(|error| self.located(error)),
-                Ok(Err(error)) => error,
+                Ok(Err(_)) => {}
                 Err(_) => {
                     return Err(Error::Failed(format!("the --external-io-dir of node {id} does not answer")));
                 }
-            };
-            if let CallError::TooOld(_) = error {
-                return Err(Error::Invalid(error.to_string()));
             }
             if Instant::now() > *deadline.get_or_insert_with(|| Instant::now() + RETRY_FOR) {
                 return Err(match self.peers.members().contains(&self.node) {

@@ -18,7 +18,6 @@ use base::env::Rng;
 use base::{GroupId, NodeId};
 use proto::RangeDescriptor;
 use replica::Followers;
-use rpc::CallError;
 use tokio::time::Instant;
 
 use crate::peers::calls::Call;
@@ -101,8 +100,7 @@ impl QuorumWait {
         for (node, answer) in futures::future::join_all(asking).await {
             match answer {
                 Ok(Ok(true)) => others.stopping.insert(node),
-                // A node before version 6 does not tell.
-                Ok(Ok(false) | Err(CallError::TooOld(_))) => others.staying.insert(node),
+                Ok(Ok(false)) => others.staying.insert(node),
                 Ok(Err(_)) | Err(_) => continue,
             };
         }

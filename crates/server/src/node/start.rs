@@ -441,7 +441,6 @@ impl Start {
             coordinators: txns.clone(),
             roster: txns.roster.clone(),
             read_lease: READ_LEASE,
-            version: peers.network().version().clone(),
             scanned_keys: self.metrics.counter(
                 "scan_keys_total",
                 &[],
@@ -458,7 +457,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let log_bytes_max = self.config.log_bytes_max;
         let cache_bytes = self.engines.data.stats().block_cache_bytes_max;
         // From here on nothing may use the inner engine, which does not show the intents in blocks.
-        let limits = BlockLimits::new(peers.network().version().clone(), cache_bytes, &self.metrics);
+        let limits = BlockLimits::new(cache_bytes, &self.metrics);
         let data = self.engines.data.clone();
         let opening = self.env.run_blocking(move || IntentBlocks::open(data, Some(limits)));
         self.engines.data = Arc::new(opening.await?);
@@ -478,7 +477,6 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 log_bytes_kept: log_bytes_max.saturating_mul(64),
                 hibernate_after: self.config.hibernate_after,
                 snapshot_bytes_per_second: self.config.rebalance_rate,
-                version: peers.network().version().clone(),
                 size_check_interval: self.config.range_limits.size_check_interval,
                 ..replica::Config::for_block_cache(cache_bytes)
             },

@@ -59,6 +59,11 @@ impl NoAnswer {
     }
 }
 
+/// Answers a variant that only keeps the number of a call which no supported release sends.
+pub(crate) fn retired() -> Result<(), NoAnswer> {
+    Err(NoAnswer::Failed)
+}
+
 /// An answer that is encoded already, because its type is declared with an inner question. Nobody can ask for it.
 pub(crate) struct Encoded(pub Vec<u8>);
 
@@ -82,20 +87,21 @@ impl Answer for Encoded {
 /// Declares an enum of messages. The order of its variants is a part of the protocol.
 ///
 /// ```text
-///   Variant function(field: Type) -> Answer, about => expression that answers;
+///   Variant function(field: Type) -> Answer [since VERSION], about => expression that answers;
 /// ```
 ///
-/// The head names the type of `about`, what the function wraps a variant in, and the arguments that the expressions
-/// have beside the fields. An expression may leave with a [`NoAnswer`] by `?`.
+/// The head names the type of `about` if the variants have one, what the function wraps a variant in, and the arguments
+/// that the expressions have beside the fields. An expression may leave with a [`NoAnswer`] by `?`. Only a message that
+/// is newer than [`Version::OLDEST`] has `since`.
 macro_rules! calls {
     (
         $(#[$doc:meta])*
-        pub enum $name:ident: $about_type:ty, sent as $sent:ty = $wrap:expr, answered with $arguments:tt;
+        pub enum $name:ident $(: $about_type:ty)?, sent as $sent:ty = $wrap:expr, answered with $arguments:tt;
         $(
             $(#[$variant_doc:meta])*
             $variant:ident $function:ident
             $(($($unnamed:ident: $unnamed_type:ty),*))? $({ $($named:ident: $named_type:ty),* })?
-            -> $answer:ty, $about:expr => $answering:expr;
+            -> $answer:ty $([since $since:expr])? $(, $about:expr)? => $answering:expr;
         )*
     ) => {
         $(#[$doc])*
@@ -104,7 +110,7 @@ macro_rules! calls {
             $($(#[$variant_doc])* $variant $(($($unnamed_type),*))? $({ $($named: $named_type),* })?,)*
         }
 
-        // Some calls are only answered, for older nodes.
+        // Nobody asks for a retired call, or for an `Encoded` answer.
         #[allow(dead_code)]
         impl $name {
             $(
@@ -117,9 +123,18 @@ macro_rules! calls {
             )*
 
             #[allow(unused_variables)]
-            pub(crate) fn about(&self) -> $about_type {
+            pub(crate) fn about(&self) $(-> $about_type)? {
                 match self {
-                    $($name::$variant $(($($unnamed),*))? $({ $($named),* })? => $about,)*
+                    $($name::$variant $(($($unnamed),*))? $({ $($named),* })? => { $($about)? })*
+                }
+            }
+
+            /// The oldest version that knows this message. It is not sent to a node with an older binary.
+            #[allow(unused_variables)]
+            pub fn since(&self) -> base::version::Version {
+                match self {
+                    $($name::$variant $(($($unnamed),*))? $({ $($named),* })?
+                        => base::version::Version::OLDEST $(.max($since))?,)*
                 }
             }
         }

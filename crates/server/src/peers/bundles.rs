@@ -20,7 +20,6 @@ use std::task::Poll;
 use std::time::Duration;
 
 use base::trace::{self, Kind, SpanRecord};
-use base::version::Version;
 use base::{GroupId, NodeId, Span, Timestamp, TxnId};
 use parking_lot::Mutex;
 use proto::{BoxFuture, Intent, KvError, RecordRequest, Request, Response, Staged, TxnRecord};
@@ -123,16 +122,10 @@ impl Drop for RecordGuard<'_> {
 
 /// Takes bundles to other nodes: the network, or a test.
 pub(super) trait BundleSender: Sync {
-    /// Whether the node knows bundles.
-    fn accepts(&self, node: NodeId) -> bool;
     fn send_bundle(&self, node: NodeId, bundle: Bundle) -> BoxFuture<'_, Result<Vec<Outcome>, CallError>>;
 }
 
 impl BundleSender for Peers {
-    fn accepts(&self, node: NodeId) -> bool {
-        self.network().understands(node, Version::RELEASE_0_4)
-    }
-
     fn send_bundle(&self, node: NodeId, bundle: Bundle) -> BoxFuture<'_, Result<Vec<Outcome>, CallError>> {
         Box::pin(async move { self.call_around(node, &Call::bundle(bundle)).await })
     }
@@ -148,7 +141,7 @@ impl Bundler {
         request: &Request,
     ) -> Option<Answer> {
         let (group, bytes) = classify(request)?;
-        if bytes > BYTES_MAX.get() || !sender.accepts(node) {
+        if bytes > BYTES_MAX.get() {
             return None;
         }
         // BU3: a coordinator sends its record a second time when a transaction waits for it. That one goes alone.

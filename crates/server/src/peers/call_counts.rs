@@ -62,7 +62,7 @@ impl CallCounts {
 
     /// The counter of a call.
     pub fn of(&self, call: &Call) -> &Counter {
-        &self.calls[call.about().1 as usize]
+        &self.calls[call.about() as usize]
     }
 
     /// The counter of a message between replicas, whose [`Call`] has only bytes.

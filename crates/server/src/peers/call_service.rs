@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use base::version::Version;
 use base::{GroupId, NodeId, Timestamp};
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -106,7 +105,7 @@ impl Handlers {
     /// The answer of a replica.
     pub(super) async fn serve(&self, from: NodeId, group: GroupId, request: Request) -> RangeAnswer {
         self.admission.note_work();
-        self.store().send_from(from, group, request).await.map(|response| self.as_sent(response))
+        self.store().send_from(from, group, request).await.map(Response::with_statistics)
     }
 
     pub(super) async fn serve_traced(
@@ -116,7 +115,7 @@ impl Handlers {
         request: Request,
     ) -> Traced<RangeAnswer> {
         let (answer, spans) = traced_requests::answer(self.store(), from, group, request).await;
-        (answer.map(|response| self.as_sent(response)), spans)
+        (answer.map(Response::with_statistics), spans)
     }
 
     pub(super) async fn serve_guarded(
@@ -136,17 +135,11 @@ impl Handlers {
         }
     }
 
-    fn as_sent(&self, response: Response) -> Response {
-        let counts = self.peers().network().version().is_active(Version::RELEASE_0_3);
-        if counts { response.with_statistics() } else { response }
-    }
-
-    pub(super) async fn receive_raft(&self, from: NodeId, group: GroupId, message: &[u8]) -> Option<Bytes> {
+    pub(super) async fn receive_raft(&self, group: GroupId, message: &[u8]) -> Option<Bytes> {
         let message = Message::decode(message)
             .inspect_err(|error| tracing::warn!(range = %group, %error, "cannot decode a Raft message"))
             .ok()?;
         let reply = self.store().receive(group, message).await?;
-        let reply = reply.for_receiver(|version| self.peers().network().understands(from, version))?;
         Some(reply.encode().into())
     }
 

@@ -5,7 +5,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use advisory_locks::{Announcement, Usage};
-use base::version::Version;
 use base::{NodeId, Timestamp};
 use exec::blocking::BusySession;
 use exec::counters::{CounterFilter, NodeCounters};
@@ -97,14 +96,8 @@ impl exec::Gateways for OtherGateways {
 
     fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>> {
         Box::pin(async move {
-            let call = Inspection::statements_with_ranges();
-            if self.0.peers.network().version().is_active(call.since()) {
-                let all = self.0.peers.ask_all(&call).await;
-                return all
-                    .map(|all| all.into_iter().map(|(_, sent)| StatementReport::received(sent)).collect());
-            }
-            let all = self.0.peers.ask_all(&Inspection::statements()).await;
-            all.map(|reports| reports.into_iter().map(|(_, report)| report).collect())
+            let all = self.0.peers.ask_all(&Inspection::statements_with_ranges()).await;
+            all.map(|all| all.into_iter().map(|(_, sent)| StatementReport::received(sent)).collect())
         })
     }
 
@@ -127,10 +120,7 @@ impl exec::Gateways for OtherGateways {
     }
 
     fn counters(&self, filter: CounterFilter) -> BoxFuture<'_, Gathered<Vec<(NodeId, NodeCounters)>>> {
-        let question = match self.0.peers.network().version().is_active(Version::RELEASE_0_4) {
-            true => Measurement::some_counters(filter),
-            false => Measurement::counters(filter.scope),
-        };
+        let question = Measurement::some_counters(filter);
         Box::pin(async move { self.0.peers.ask_all(&question).await })
     }
 
@@ -310,5 +300,5 @@ async fn keep_telling(gateways: Weak<Inner>, to: NodeId) {
 async fn has_forgotten(peers: &Peers, node: NodeId, counter: u32) -> bool {
     let call = Call::forget_sequence(counter);
     let answer = tokio::time::timeout(ANSWER_WITHIN, peers.call_around(node, &call)).await;
-    matches!(answer, Ok(Ok(_) | Err(rpc::CallError::TooOld(_))))
+    matches!(answer, Ok(Ok(_)))
 }

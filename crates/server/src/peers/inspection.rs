@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use base::version::Version;
 use exec::Gathered;
 use exec::blocking::BusySession;
 use exec::jobs::{Job, JobState};
@@ -11,31 +10,31 @@ use range::{WaitGraph, Waits};
 use serde::{Deserialize, Serialize};
 
 use super::Peers;
-use super::ask::calls;
-use super::calls::{Call, V5, V7};
+use super::ask::{calls, retired};
+use super::calls::Call;
 use super::range_status::RangeStatuses;
 use crate::membership::upgrade;
 
 calls! {
     /// A question about the work of a node.
-    pub enum Inspection: Version, sent as Call = Call::Inspect, answered with (node: &Inspected<'_>);
+    pub enum Inspection, sent as Call = Call::Inspect, answered with (node: &Inspected<'_>);
 
-    /// The statistics of the node's statements.
-    Statements statements -> StatementReport, V5 => node.sql.statements_here();
+    /// Replaced by [`Inspection::StatementsWithRanges`].
+    RetiredStatements retired_statements -> () => retired()?;
     /// Forgets the statements that match this filter.
-    ResetStatements reset_statements(filter: StatementKey) -> bool, V5
+    ResetStatements reset_statements(filter: StatementKey) -> bool
         => { node.sql.reset_statements_here(filter); true };
     /// The jobs of the node.
-    Jobs jobs -> Vec<Job>, V5 => [node.sql.jobs_here(), snapshot_jobs(node.ranges)].concat();
+    Jobs jobs -> Vec<Job> => [node.sql.jobs_here(), snapshot_jobs(node.ranges)].concat();
     /// Its sessions and waits.
-    Work work -> Work, V5 => node.work();
+    Work work -> Work => node.work();
     /// The node itself.
-    Node node -> NodeFacts, V5 => node.facts();
-    /// [`Inspection::Statements`] with the commits in several ranges.
-    StatementsWithRanges statements_with_ranges -> (StatementReport, Vec<MultiRangeCalls>), V7
+    Node node -> NodeFacts => node.facts();
+    /// The statistics of the node's statements, and of their commits in several ranges.
+    StatementsWithRanges statements_with_ranges -> (StatementReport, Vec<MultiRangeCalls>)
         => node.sql.statements_here().with_multi_range();
     /// The databases whose clients have got 40001 without asking for SERIALIZABLE.
-    UnaskedConflicts unasked_conflicts -> Vec<String>, V7 => node.sql.unasked_conflicts_here();
+    UnaskedConflicts unasked_conflicts -> Vec<String> => node.sql.unasked_conflicts_here();
 }
 
 /// The sessions of a node, and the waits for row locks in the ranges that it leads.

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::{GroupId, NodeId, Span};
-use proto::{ClusterView as _, RangeDescriptor, RangeMode, RangeStatus, SpanSet};
+use base::GroupId;
+use proto::{ClusterView as _, RangeDescriptor, SpanSet};
 use replica::{Followers, Store};
-use rpc::CallError;
 
 use super::Peers;
 use super::calls::Call;
@@ -26,7 +25,8 @@ impl Leaders {
     /// Asks all live nodes. For `within` see [`Store::followers`].
     pub(crate) async fn ask(store: &Store, peers: &Peers, within: Duration) -> Leaders {
         let others = peers.live().into_iter().map(|node| async move {
-            let answer = tokio::time::timeout(within + ANSWER_WITHIN, ask_node(peers, node, within)).await;
+            let call = Call::followers(within);
+            let answer = tokio::time::timeout(within + ANSWER_WITHIN, peers.call(node, &call)).await;
             answer.ok().and_then(Result::ok).unwrap_or_default()
         });
         let here = store.followers(within, |node| peers.is_live(node));
@@ -54,40 +54,9 @@ impl Leaders {
     }
 }
 
-async fn ask_node(peers: &Peers, node: NodeId, within: Duration) -> Result<Vec<Followers>, CallError> {
-    match peers.call(node, &Call::followers(within)).await {
-        Err(CallError::TooOld(_)) => {
-            let all: Vec<RangeStatus> = peers.call(node, &Call::statuses(Span::all())).await?;
-            let led = all.into_iter().filter(|range| range.leaseholder == Some(node));
-            Ok(led.map(|range| from_mode(range.descriptor, range.mode, node, |n| peers.is_live(n))).collect())
-        }
-        answer => answer,
-    }
-}
-
-/// A leader before version 6 says only how well a range is served. In doubt, all of its followers count as behind.
-fn from_mode(
-    descriptor: RangeDescriptor,
-    mode: RangeMode,
-    leader: NodeId,
-    is_live: impl Fn(NodeId) -> bool,
-) -> Followers {
-    let voters: BTreeSet<NodeId> = descriptor.voters().collect();
-    let live = voters.iter().filter(|node| is_live(**node)).count();
-    let is_behind = |node: &NodeId| match mode {
-        RangeMode::Target | RangeMode::Recovery => false,
-        // A quorum keeps up, and no more voters are live.
-        RangeMode::Degraded if live == voters.len() / 2 + 1 => !is_live(*node),
-        RangeMode::Degraded | RangeMode::Floor => *node != leader,
-    };
-    let behind = voters.iter().copied().filter(is_behind).collect();
-    Followers { descriptor, voters: vec![voters], applied: 0, behind }
-}
-
 #[cfg(test)]
 mod tests {
-    use base::Key;
-    use proto::ReplicaDescriptor;
+    use base::{Key, Span};
 
     use super::*;
 
@@ -116,26 +85,5 @@ mod tests {
         assert_eq!(round(&[&right, &left], &[&whole]), (BTreeSet::new(), SpanSet::default()));
         // Without the leader of the old range, the keys of the new one count as unled too.
         assert_eq!(round(&[&right], &[&whole]), (BTreeSet::new(), whole.key_set()));
-    }
-
-    #[test]
-    fn the_mode_of_an_old_leader_never_clears_a_follower_that_may_be_behind() {
-        let behind = |mode, voters: u64, down: u64| {
-            let replicas = (1..=voters).map(|n| ReplicaDescriptor { node: NodeId(n), voter: true }).collect();
-            let range = RangeDescriptor {
-                id: GroupId(1),
-                span: Span::all(),
-                replicas,
-                generation: 1,
-                raft_group: None,
-            };
-            let behind = from_mode(range, mode, NodeId(1), |node| node.0 != down).behind;
-            behind.into_iter().map(|node| node.0).collect::<Vec<_>>()
-        };
-        assert!(behind(RangeMode::Target, 3, 0).is_empty());
-        assert_eq!(behind(RangeMode::Degraded, 3, 0), [2, 3]);
-        assert_eq!(behind(RangeMode::Degraded, 3, 3), [3]);
-        assert_eq!(behind(RangeMode::Floor, 3, 3), [2, 3]);
-        assert_eq!(behind(RangeMode::Degraded, 5, 3), [2, 3, 4, 5]);
     }
 }

@@ -9,7 +9,6 @@ use std::time::Duration;
 use admission::{Payer, Terms};
 use base::NodeId;
 use base::interrupt::{self, Interrupt};
-use base::version::Version;
 use bytes::Bytes;
 use proto::BoxFuture;
 use proto::wire::message::{decode, encode};
@@ -39,12 +38,13 @@ pub(super) fn call<'a>(
     call: &Call,
 ) -> Option<BoxFuture<'a, Result<Bytes, CallError>>> {
     let payer = admission::payer()?;
-    if !is_of_one_session(call) || !network.understands(to, Version::RELEASE_0_5) {
+    if !is_of_one_session(call) {
         return None;
     }
+    let since = call.since();
     let message = encode(Call::limited(payer.terms(), encode(call).into()).message());
     Some(Box::pin(async move {
-        let answer = network.call(to, Version::RELEASE_0_5, &message).await?;
+        let answer = network.call(to, since, &message).await?;
         let (answer, pause) = decode_reply::<(Bytes, Duration)>(to, &answer)?;
         payer.pause(pause);
         Ok(answer)

@@ -20,7 +20,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::map::{HashMap, HashSet};
-use base::version::Version;
 use base::{NodeId, ProcessId};
 use exec::notify::{CommitGuard, Outgoing, queued_bytes};
 use parking_lot::Mutex;
@@ -76,7 +75,7 @@ pub struct Notices {
 }
 
 /// How long ago notifications were committed. Those from before the start of the receiver concern none of its sessions.
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct Ages {
     /// Of the last one in the message.
     newest: Duration,
@@ -199,11 +198,7 @@ async fn deliver(all: Weak<Notifications>, to: NodeId) {
         let count = notifications.len();
         let notices = Notices { from: peers.me().node, process: peers.me().process, first, notifications };
         // Without a time limit: the answer comes at once, unless the link is slow or breaks.
-        let answer = if peers.network().understands(to, Version::RELEASE_0_4) {
-            peers.call_around(to, &Call::offer_notifications(notices, ages)).await
-        } else {
-            peers.call_around(to, &Call::notify(notices)).await.map(|()| true)
-        };
+        let answer = peers.call_around(to, &Call::offer_notifications(notices, ages)).await;
         if planted::on(Bug::NotifyIgnoresAnswer) {
             drop(all);
             tokio::time::sleep(PAUSE).await;

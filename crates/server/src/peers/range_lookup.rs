@@ -8,7 +8,6 @@
 
 use std::collections::BTreeSet;
 
-use base::version::Version;
 use base::{GroupId, Key, NodeId, Span};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -60,16 +59,9 @@ impl Lookup {
         Some(LookupAnswer { ranges, led })
     }
 
-    /// The answer of another node. One of an earlier release lists all of its ranges.
+    /// The answer of another node.
     pub async fn ask(&self, peers: &Peers, node: NodeId) -> Option<LookupAnswer> {
-        let network = peers.network();
-        if network.version().is_active(Version::RELEASE_0_4)
-            || network.understands(node, Version::RELEASE_0_4)
-        {
-            return peers.look_up(node, &Call::lookup(self.clone())).await.flatten();
-        }
-        let ranges = peers.look_up(node, &Call::descriptors()).await?;
-        Some(LookupAnswer { ranges, led: Vec::new() })
+        peers.look_up(node, &Call::lookup(self.clone())).await.flatten()
     }
 }
 

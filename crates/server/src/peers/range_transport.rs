@@ -132,7 +132,7 @@ pub struct RaftTransport(pub Peers);
 
 impl Transport for RaftTransport {
     fn round_trip(&self, to: NodeId) -> Option<Duration> {
-        self.0.network().round_trip(to, Version::RELEASE_0_4)
+        self.0.network().round_trip(to, Version::OLDEST)
     }
 
     fn tell_committed(&self, to: NodeId, notices: Vec<(GroupId, Message)>) {
@@ -152,7 +152,7 @@ impl Transport for RaftTransport {
             let encoded = message.encode();
             let within = within + Duration::from_secs(encoded.len() as u64 / BYTES_PER_SECOND_MIN);
             let call = Call::raft(group, encoded.into());
-            let calling = peers.call_raft(to, message.kind(), message.since(), &call);
+            let calling = peers.call_raft(to, message.kind(), &call);
             let answer = tokio::time::timeout(within, calling).await;
             let reply = answer
                 .map_err(|_| error(format!("no answer within {} ms", within.as_millis())))?
@@ -166,8 +166,11 @@ impl Transport for RaftTransport {
         &self,
         to: NodeId,
         heartbeat: NodeHeartbeat,
-    ) -> Option<BoxFuture<'static, Option<NodeHeartbeatReply>>> {
-        super::node_heartbeats::send(&self.0, to, heartbeat)
+    ) -> BoxFuture<'static, Option<NodeHeartbeatReply>> {
+        let (peers, call) = (self.0.clone(), Call::node_heartbeat(heartbeat));
+        // It is never relayed: the follower itself must check the clock of the leader (T12), and must be able to refuse a
+        // leader that it cannot reach (RE1).
+        Box::pin(async move { peers.call(to, &call).await.ok() })
     }
 
     fn tell_closed(&self, to: NodeId, closed: Vec<Closed>) {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Env;
-use base::version::Version;
 use base::{GroupId, NodeId, Span};
 use catalog::{Descriptor, Snapshot, keys};
 use proto::replica_leases::LeaseGrants;
@@ -30,7 +29,7 @@ pub async fn run(env: Env, store: Store, peers: Peers, sql: Arc<exec::Node>) {
     if env.topology().region().is_none() {
         return;
     }
-    while !env.topology().has_far_nodes() || !peers.network().version().is_active(Version::RELEASE_0_4) {
+    while !env.topology().has_far_nodes() {
         sleep(LIST_EVERY).await;
     }
     let (due, mut spans, mut version) = (store.grants_due(), BTreeSet::new(), None);

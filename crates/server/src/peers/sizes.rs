@@ -1,7 +1,7 @@
 //! The sizes of spans and ranges, as the nodes with their replicas measure them.
 //!
 //! Each node gets one question for all ranges that it is to measure. The leaseholder is asked first, because it has
-//! applied all writes that were acknowledged. If it does not answer, or has an older binary, the other voters follow.
+//! applied all writes that were acknowledged. If it does not answer, the other voters follow.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

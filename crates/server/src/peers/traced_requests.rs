@@ -2,7 +2,6 @@
 //! with the answer. So only the gateway logs and exports them.
 
 use base::trace::{self, Context, Kind, Recording, SpanRecord};
-use base::version::Version;
 use base::{GroupId, NodeId, Timestamp};
 use proto::{KvError, Request, Response};
 use replica::Store;
@@ -21,7 +20,7 @@ pub(super) async fn send_here(store: &Store, group: GroupId, request: Request, p
     trace::scope(span.context(), store.send(group, request)).await
 }
 
-/// Sends a request to a replica of another node. A node with an older binary gets the plain call.
+/// Sends a request to a replica of another node.
 pub(super) async fn call(
     peers: &Peers,
     node: NodeId,
@@ -33,10 +32,8 @@ pub(super) async fn call(
     span.set_request(name(&request), group, node);
     let sent = Instant::now();
     let (answer, spans) = match span.context() {
-        Some(_) if peers.network().understands(node, Version::PLACEMENT) => {
-            peers.call_around(node, &Call::traced_request(group, request, begun)).await?
-        }
-        _ => (peers.call_around(node, &Call::request(group, request, begun)).await?, Vec::new()),
+        Some(_) => peers.call_around(node, &Call::traced_request(group, request, begun)).await?,
+        None => (peers.call_around(node, &Call::request(group, request, begun)).await?, Vec::new()),
     };
     if let Some(context) = span.context() {
         context.adopt(sent, spans);

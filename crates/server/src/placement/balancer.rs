@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::version::Version;
 use base::{GroupId, Key, NodeId, ProcessId};
 use catalog::zone::ZoneMap;
 use futures::stream::{FuturesUnordered, StreamExt as _};
@@ -196,8 +195,7 @@ impl Balancer {
         }
         view.moving = memory.queue.running().to_vec();
         view.queued_max = QUEUED_MAX.get();
-        view.shares_groups =
-            raft_groups::ENABLED.get() && peers.network().version().is_active(Version::RELEASE_0_5);
+        view.shares_groups = raft_groups::ENABLED.get();
         overview
             .set_costs(view.ranges.iter().filter_map(|(id, range)| Some((*id, range.cost?.lead))).collect());
         memory.took = begun.elapsed();
@@ -213,10 +211,6 @@ impl Balancer {
                 (node.replicas, node.leaders, node.bytes) = (before.replicas, before.leaders, before.bytes);
             }
             overview.set(now);
-        }
-        if !peers.network().version().is_active(Version::PLACEMENT) {
-            // Older nodes neither report their ranges nor carry out moves.
-            return Ok(());
         }
         self.assign_cohorts(&mut view, memory).await;
         self.advance_trials(&mut view, memory).await;
@@ -347,9 +341,7 @@ impl Balancer {
     /// Notes the cohort of each range. While a range or an answer is missing, the cohorts stay as they were (GR2).
     async fn assign_cohorts(&self, view: &mut View, memory: &mut Memory) {
         let history = &mut memory.history;
-        let is_active = self.here.peers.network().version().is_active(Version::RELEASE_0_3);
-        if is_active
-            && view.complete
+        if view.complete
             && !memory.trials.is_moving()
             && (view.nodes.len() > 1 || view.shares_groups)
             // The ties of one range are empty, but the gateways note their footprints when they are asked.

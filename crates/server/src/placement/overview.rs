@@ -62,17 +62,6 @@ pub struct NodeSummary {
     pub leaving: bool,
 }
 
-/// What a node tells the planner below cluster version 7.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct NodeReport {
-    /// Where the node is.
-    pub locality: Locality,
-    /// The ranges that it leads.
-    pub led: Vec<LedRange>,
-    /// Nodes that have been silent for so long that their replicas are replaced.
-    pub lost: Vec<NodeId>,
-}
-
 /// A range that a node leads.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LedRange {

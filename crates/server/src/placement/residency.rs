@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use base::NodeId;
-use base::version::Version;
 use catalog::zone::Zone;
 use placement_planner::{Locality, fit};
 use proto::RangeDescriptor;
@@ -44,9 +43,7 @@ pub async fn permit(
         .filter(|node| !had.contains(node) && (was_restricted || !topology.is_near(*node)))
         .collect();
     // So the repair of a range that spans regions, like that of the catalog, does not depend on the catalog.
-    let may_be_restricted = topology.region().is_some()
-        && network.version().is_active(Version::RELEASE_0_4)
-        && !had.iter().any(|node| topology.is_far(*node));
+    let may_be_restricted = topology.region().is_some() && !had.iter().any(|node| topology.is_far(*node));
     if leaving.is_empty() || !(was_restricted || may_be_restricted) {
         return Ok(term);
     }

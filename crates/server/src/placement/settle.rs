@@ -50,7 +50,7 @@ pub enum Step {
     Split(Vec<Key>),
     /// It has made a change.
     Moved,
-    /// Each of these ranges must leave its Raft group. Since cluster version 8.
+    /// Each of these ranges must leave its Raft group.
     Leave(Vec<Span>),
 }
 

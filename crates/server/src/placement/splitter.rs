@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::map::HashMap;
-use base::version::Version;
 use base::{GroupId, Key, RangeId, Span};
 use catalog::zone::ZoneMap;
 use placement_planner::cuts::profile;
@@ -104,9 +103,7 @@ struct Splitter {
 
 impl Splitter {
     async fn pass(&mut self, number: u32) -> Result<(), KvError> {
-        // Before this version, the new ranges could never be merged again.
-        let is_active = self.peers.network().version().is_active(Version::PLACEMENT);
-        let Some(zones) = self.overview.zones().filter(|_| is_active) else { return Ok(()) };
+        let Some(zones) = self.overview.zones() else { return Ok(()) };
         if zones.zones().len() > 1 && number.is_multiple_of(ZONES_EVERY * self.store.idle_factor()) {
             self.split_between(&zones).await?;
             if self.checked.is_none() {
@@ -133,7 +130,7 @@ impl Splitter {
                 continue;
             }
             let span = led.span;
-            let rows = system_keys::divisible(&span, self.peers.network().version());
+            let rows = system_keys::divisible(&span);
             if rows.is_empty() {
                 continue;
             }
@@ -169,7 +166,7 @@ impl Splitter {
     /// If load is CPU time, paces the samples. Returns the costliest Raft group if this node is full of its own work.
     fn mind_cpu(&self) -> Option<GroupId> {
         let limits = self.limits.with_settings();
-        if !limits.measures_cpu(self.peers.network().version()) {
+        if !limits.measures_cpu() {
             return None;
         }
         self.store.pace_samples();
@@ -188,7 +185,7 @@ impl Splitter {
 
     fn is_busy(&self, load: &RangeLoad) -> bool {
         let limits = self.limits.with_settings();
-        let counts = limits.requests != Some(0) && !limits.measures_cpu(self.peers.network().version());
+        let counts = limits.requests != Some(0) && !limits.measures_cpu();
         SPLITS_BY_LOAD.get() && counts && load.requests > limits.range_load() && !self.peers.live().is_empty()
     }
 

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::version::Version;
 use base::{GroupId, Key, NodeId, Span};
 use catalog::zone::ZoneMap;
 use placement_planner::cohorts::Cohorts;
@@ -11,13 +10,13 @@ use placement_planner::plan::{NodeView, RangeView, View};
 use placement_planner::usage::Usage;
 use placement_planner::{Locality, cost, fit};
 use proto::{KvError, RangeLoad};
-use replica::{KeySample, Members, RangeCpu};
+use replica::{KeySample, Members};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::Limits;
 use super::departures::Departures;
-use super::overview::{LedRange, NodeReport, Summary};
+use super::overview::{LedRange, Summary};
 use super::reporter::{Changes, Cursor, LedRanges};
 use crate::peers::ask::NoAnswer;
 use crate::peers::calls::Call;
@@ -73,16 +72,17 @@ pub struct History {
 }
 
 /// Learns the planner's summary, and makes a report for it.
-pub(crate) fn answer<T>(
+pub(crate) fn answer(
     here: &RangeStatuses,
     summary: Summary,
-    report: impl FnOnce() -> Result<T, KvError>,
-) -> Result<T, NoAnswer> {
+    since: Option<Cursor>,
+    commits: u64,
+) -> Result<Report, NoAnswer> {
     here.overview.learn(here.peers.network(), summary);
     if here.overview.is_draining() {
         return Err(NoAnswer::NoEffect);
     }
-    report().map_err(|error| {
+    report(here, since, commits).map_err(|error| {
         tracing::warn!(%error, "cannot report the ranges of this node");
         NoAnswer::Failed
     })
@@ -92,21 +92,11 @@ pub(crate) fn answer<T>(
 ///
 /// # Errors
 /// If an engine cannot be read.
-pub fn report(here: &RangeStatuses, since: Option<Cursor>, commits: u64) -> Result<Report, KvError> {
+fn report(here: &RangeStatuses, since: Option<Cursor>, commits: u64) -> Result<Report, KvError> {
     let reporter = here.overview.reporter();
     let changes = reporter.changes(&here.store, here.peers.me().process, since)?;
     let usage = reporter.measure(commits);
     Ok(Report { locality: here.overview.locality().clone(), lost: lost(here), usage, changes })
-}
-
-/// The same with all ranges, as nodes below cluster version 7 understand it.
-///
-/// # Errors
-/// If an engine cannot be read.
-pub fn whole_report(here: &RangeStatuses) -> Result<NodeReport, KvError> {
-    let all = here.overview.reporter().changes(&here.store, here.peers.me().process, None)?;
-    let led = all.changed.into_iter().map(|(range, _)| range).collect();
-    Ok(NodeReport { locality: here.overview.locality().clone(), led, lost: lost(here) })
 }
 
 /// Recent requests to a range that is led here, if the planner may split it.
@@ -127,19 +117,11 @@ fn lost(here: &RangeStatuses) -> Vec<NodeId> {
 
 impl Surveyed {
     async fn ask(&mut self, here: &RangeStatuses, node: NodeId, known: &Summary) {
-        let peers = &here.peers;
-        if peers.network().version().is_active(Version::RELEASE_0_4) {
-            let call = Call::placement_changes(known.clone(), self.cursor);
-            if let Ok(Ok(report)) =
-                tokio::time::timeout(ANSWERED_WITHIN, peers.call_around(node, &call)).await
-            {
-                self.add(report);
-            }
-        } else if let Some(report) = peers.look_up(node, &Call::placement(known.clone())).await {
-            let NodeReport { locality, led, lost } = report;
-            let led =
-                led.into_iter().map(|range| (range.descriptor.id, (range, RangeCpu::default()))).collect();
-            *self = Surveyed { has_answered: true, locality, lost, led, ..Surveyed::default() };
+        let call = Call::placement_changes(known.clone(), self.cursor);
+        if let Ok(Ok(report)) =
+            tokio::time::timeout(ANSWERED_WITHIN, here.peers.call_around(node, &call)).await
+        {
+            self.add(report);
         }
     }
 
@@ -161,7 +143,7 @@ impl Survey {
         known: &Summary,
         commits: u64,
     ) -> Result<(), KvError> {
-        self.is_measured = here.overview.reporter().limits().measures_cpu(here.peers.network().version());
+        self.is_measured = here.overview.reporter().limits().measures_cpu();
         let mut before = std::mem::take(&mut self.nodes);
         let mut asking = Vec::new();
         for node in here.peers.live() {

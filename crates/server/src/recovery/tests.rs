@@ -132,8 +132,12 @@ impl Cluster {
         txn.commit().await.map(drop)
     }
 
+    /// The entries beside the versions, without the estimates of garbage.
     fn local(&self) -> usize {
-        self.engine.dump(Space::Local).len()
+        let garbage = storage::keys::RangeState::Garbage as u8;
+        let is_estimate =
+            |key: &[u8]| storage::keys::decode_range_state_key(key).is_ok_and(|(_, state)| state == garbage);
+        self.engine.dump(Space::Local).iter().filter(|(key, _)| !is_estimate(key)).count()
     }
 
     /// The number of versions. Reads the engine directly, so that the read does not resolve intents.

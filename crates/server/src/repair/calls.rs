@@ -1,6 +1,5 @@
-//! The messages of checks and repairs, and who answers them. A node of an older version answers none of them.
+//! The messages of checks and repairs, and who answers them.
 
-use base::version::Version;
 use base::{GroupId, Key, NodeId};
 use exec::index_check::{CheckPart, PartSums};
 use replica::{CheckError, CheckId, Chunk, Position};
@@ -10,27 +9,27 @@ use super::damage::Condition;
 use super::lost_quorum::{Assignment, Survey};
 use super::{Pace, RangeReport, Repair, TableReport};
 use crate::peers::ask::calls;
-use crate::peers::calls::{Call, V5, V7};
+use crate::peers::calls::Call;
 
 calls! {
     /// A message from another node.
-    pub enum RepairCall: Version, sent as Call = Call::Repair, answered with (repair: &Repair);
+    pub enum RepairCall, sent as Call = Call::Repair, answered with (repair: &Repair);
 
     /// Checks a range that the node leads.
-    Check check(range: GroupId) -> Result<RangeReport, String>, V5 => repair.check_range(range, Pace::Requested).await;
+    Check check(range: GroupId) -> Result<RangeReport, String> => repair.check_range(range, Pace::Requested).await;
     /// The checksum of the chunk of the node's replica that begins at `from`, at the marker of a check. It can have the
     /// checksum of each entry too.
-    Checksum checksum { id: CheckId, from: Position, with_entries: bool } -> Result<Chunk, CheckError>, V5
+    Checksum checksum { id: CheckId, from: Position, with_entries: bool } -> Result<Chunk, CheckError>
         => repair.ranges.store.checksum(id, from, with_entries).await;
     /// The check is over.
-    EndCheck end_check(id: CheckId) -> bool, V5 => { repair.ranges.store.end_check(id); true };
+    EndCheck end_check(id: CheckId) -> bool => { repair.ranges.store.end_check(id); true };
     /// The node's replica differs from the majority, to which `successor` belongs.
-    Quarantine quarantine { range: GroupId, successor: NodeId } -> Result<(), String>, V5
+    Quarantine quarantine { range: GroupId, successor: NodeId } -> Result<(), String>
         => repair.ranges.store.quarantine_differing(range, successor).await;
     /// Whether the node has damaged files, or replicas in quarantine.
-    Condition condition -> Condition, V5 => repair.condition();
+    Condition condition -> Condition => repair.condition();
     /// Reads a part of a table or of one of its indexes.
-    IndexSums index_sums(part: CheckPart) -> Option<PartSums>, V7 => repair.index_sums(&part).await;
+    IndexSums index_sums(part: CheckPart) -> Option<PartSums> => repair.index_sums(&part).await;
 }
 
 /// An admin call.

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::version::Version;
 use base::{NodeId, Timestamp};
 use exec::Node;
 use exec::index_check::{CheckPart, IndexCheck, PartSums, check_indexes, parts_of_check, sum_part};
@@ -64,12 +63,8 @@ impl Repair {
         parts: Vec<(Option<NodeId>, CheckPart)>,
     ) -> datum::Result<PartSums> {
         let mut by_node: BTreeMap<Option<NodeId>, Vec<CheckPart>> = BTreeMap::new();
-        let can_ask = sql.version.is_active(Version::RELEASE_0_4);
         for (node, part) in parts {
-            by_node
-                .entry(node.filter(|node| can_ask && *node != self.ranges.store.node()))
-                .or_default()
-                .push(part);
+            by_node.entry(node.filter(|node| *node != self.ranges.store.node())).or_default().push(part);
         }
         let summing: Vec<_> =
             by_node.into_iter().map(|(node, parts)| self.sum_at(sql, node, parts)).collect();
@@ -114,11 +109,9 @@ impl Repair {
 async fn protect(sql: &Node, owner: &str, from: Timestamp, is_protected: &mut bool) -> ! {
     loop {
         sleep(PROTECT_EVERY.get()).await;
-        if sql.version.is_active(Version::RELEASE_0_3) {
-            *is_protected = true;
-            let until = sql.coordinator.clock().last().add(PROTECTED_FOR);
-            store_protection(sql, owner, Some(Protection { from, until })).await;
-        }
+        *is_protected = true;
+        let until = sql.coordinator.clock().last().add(PROTECTED_FOR);
+        store_protection(sql, owner, Some(Protection { from, until })).await;
     }
 }
 

@@ -8,9 +8,9 @@ use base::version::Version;
 use base::{GroupId, Timestamp};
 use bytes::Bytes;
 use exec::statement_stats::{MultiRangeCalls, StatementReport};
-use golden::messages::Recorded;
+use golden::messages::{Recorded, has_variants};
 use proto::wire::message::{decode, encode};
-use proto::{KvError, RangeDescriptor, RangeStatus, Response, SessionStatus};
+use proto::{KvError, RangeStatus, Response, SessionStatus};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use server::membership::join_service::{Answer, Question};
@@ -20,17 +20,21 @@ fn check<T: Serialize + DeserializeOwned>(recorded: &mut Recorded, kind: &str) -
     recorded.check(kind, decode::<T>, encode)
 }
 
+/// Each node of a cluster knows these calls, so they are sent to all.
+fn check_calls(recorded: &mut Recorded) {
+    for call in check::<Call>(recorded, "call") {
+        assert_eq!(call.since(), Version::OLDEST);
+    }
+}
+
 #[test]
 fn calls_of_version_4_keep_their_bytes() {
     let recorded = &mut Recorded::read("testdata/calls-4.txt");
-    for call in check::<Call>(recorded, "call") {
-        assert_eq!(call.since(), Version::INITIAL);
-    }
+    check_calls(recorded);
     check::<Result<Response, KvError>>(recorded, "range-answer");
     check::<Option<Bytes>>(recorded, "raft-answer");
     check::<Relayed>(recorded, "relay-answer");
     check::<Option<TxnState>>(recorded, "is-live-answer");
-    check::<Vec<RangeDescriptor>>(recorded, "descriptors-answer");
     check::<Vec<RangeStatus>>(recorded, "statuses-answer");
     check::<range::Waits>(recorded, "waits-answer");
     check::<bool>(recorded, "signal-answer");
@@ -78,14 +82,11 @@ fn calls_of_version_4_keep_their_bytes() {
 #[test]
 fn calls_of_version_6_keep_their_bytes() {
     let recorded = &mut Recorded::read("testdata/calls-6.txt");
-    for call in check::<Call>(recorded, "call") {
-        assert!(call.since() <= Version::RELEASE_0_3);
-    }
+    check_calls(recorded);
     check::<Result<Response, KvError>>(recorded, "range-answer");
     check::<(Result<Response, KvError>, Vec<SpanRecord>)>(recorded, "traced-answer");
     check::<(Vec<Result<proto::BatchResponse, KvError>>, Vec<SpanRecord>)>(recorded, "batches-answer");
     check::<(proto::ForwardOutcome, Vec<SpanRecord>)>(recorded, "forwarded-answer");
-    check::<server::placement::overview::NodeReport>(recorded, "placement-answer");
     check::<Vec<(GroupId, proto::RangeLoad)>>(recorded, "loads-answer");
     check::<Vec<proto::RangeEvent>>(recorded, "range-log-answer");
     check::<placement_planner::Locality>(recorded, "locality-answer");
@@ -95,7 +96,6 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<server::peers::write_pressure::WritePressure>(recorded, "write-pressure-answer");
     check::<advisory_locks::Usage>(recorded, "advisory-answer");
     check::<Option<txn::KnownRuns>>(recorded, "clocks-answer");
-    check::<StatementReport>(recorded, "statements-answer");
     check::<Vec<exec::jobs::Job>>(recorded, "jobs-answer");
     check::<server::peers::inspection::Work>(recorded, "work-answer");
     check::<server::peers::inspection::NodeFacts>(recorded, "node-answer");
@@ -120,9 +120,7 @@ fn calls_of_version_6_keep_their_bytes() {
 #[test]
 fn calls_of_version_7_keep_their_bytes() {
     let recorded = &mut Recorded::read("testdata/calls-7.txt");
-    for call in check::<Call>(recorded, "call") {
-        assert!(call.since() <= Version::RELEASE_0_4);
-    }
+    check_calls(recorded);
     check::<Result<Response, KvError>>(recorded, "range-answer");
     check::<Vec<Option<(Result<Response, KvError>, Vec<SpanRecord>)>>>(recorded, "bundle-answer");
     check::<Option<server::peers::range_lookup::LookupAnswer>>(recorded, "lookup-answer");
@@ -154,9 +152,7 @@ fn calls_of_version_7_keep_their_bytes() {
 #[test]
 fn calls_of_version_8_keep_their_bytes() {
     let recorded = &mut Recorded::read("testdata/calls-8.txt");
-    for call in check::<Call>(recorded, "call") {
-        assert!(call.since() <= Version::RELEASE_0_5);
-    }
+    check_calls(recorded);
     check::<Result<server::placement::settle::Step, String>>(recorded, "settle-answer");
     check::<Vec<Vec<base::Key>>>(recorded, "footprints-answer");
     check::<(Bytes, Duration)>(recorded, "limited-answer");
@@ -170,6 +166,16 @@ fn calls_of_version_8_keep_their_bytes() {
     recorded.has_variants::<exec::sequence::Reply>(&[]);
     recorded.has_variants::<history::Record>(&[]);
     recorded.has_variants::<exec::plan_pins::OutlineAnswer>(&[]);
+}
+
+/// A call that no release knows is listed here once its declaration has `since`, or is retired.
+#[test]
+fn each_call_without_a_version_is_released() {
+    let read = |version| std::fs::read_to_string(format!("testdata/calls-{version}.txt")).unwrap();
+    let text = [4, 6, 7, 8].map(read).concat();
+    has_variants::<Call>(&text, &["RetiredDescriptors", "RetiredNotify", "RetiredPlacement"]);
+    has_variants::<server::peers::inspection::Inspection>(&text, &["RetiredStatements"]);
+    has_variants::<server::peers::measurement::Measurement>(&text, &["RetiredCounters", "RetiredWriters"]);
 }
 
 #[test]

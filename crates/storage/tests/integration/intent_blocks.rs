@@ -5,7 +5,6 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use base::env::Rng;
 use base::metrics::Registry;
-use base::version::{ClusterVersion, Version};
 use base::{Key, NodeId, ProcessId, Span, Timestamp, TxnId};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -78,8 +77,8 @@ impl Engine for Watched {
     }
 }
 
-fn open(disk: &MemEngine, version: Version, blocks_bytes: u64) -> (Arc<IntentBlocks>, Arc<Watched>) {
-    let limits = BlockLimits::new(ClusterVersion::new(version), 4 * blocks_bytes, &Registry::default());
+fn open(disk: &MemEngine, blocks_bytes: u64) -> (Arc<IntentBlocks>, Arc<Watched>) {
+    let limits = BlockLimits::new(4 * blocks_bytes, &Registry::default());
     let watched = Arc::new(Watched { disk: disk.clone(), ..Watched::default() });
     let engine = Arc::new(IntentBlocks::open(watched.clone(), Some(limits)).unwrap());
     watched.above.get_or_init(|| Arc::downgrade(&engine));
@@ -186,12 +185,12 @@ fn stored_blocks(disk: &MemEngine) -> usize {
 fn compare(seed: u64) -> Option<usize> {
     let (rng, plain, disk) = (Rng::new(seed), MemEngine::new(), MemEngine::new());
     let blocks_bytes = if seed.is_multiple_of(4) { 8 << 10 } else { 1 << 20 };
-    let (mut engine, mut watched) = open(&disk, Version::NEWEST, blocks_bytes);
+    let (mut engine, mut watched) = open(&disk, blocks_bytes);
     let mut with_blocks = 0;
     for step in 0..30 {
         if rng.below(8) == 0 {
             [&plain, &disk].into_iter().for_each(MemEngine::crash);
-            (engine, watched) = open(&disk, Version::NEWEST, blocks_bytes);
+            (engine, watched) = open(&disk, blocks_bytes);
         }
         let before = plain.snapshot().unwrap();
         let batch = random_batch(&rng, &before);
@@ -226,7 +225,7 @@ fn the_comparison_finds_the_planted_bugs() {
 #[test]
 fn a_large_commit_stores_only_its_versions_one_by_one() {
     let disk = MemEngine::new();
-    let (engine, _) = open(&disk, Version::NEWEST, 1 << 20);
+    let (engine, _) = open(&disk, 1 << 20);
     let all = keys(0..1_000);
     written(&*engine, |batch| prepare(batch, 1, &all)).unwrap();
     assert_eq!((disk.dump(Space::Mvcc).len(), disk.dump(Space::Local).len()), (0, 1));
@@ -239,19 +238,17 @@ fn a_large_commit_stores_only_its_versions_one_by_one() {
 }
 
 #[test]
-fn there_is_no_block_below_version_8_or_beyond_the_memory() {
-    for (version, bytes) in [(Version::RELEASE_0_4, 1 << 20), (Version::NEWEST, 1 << 10)] {
-        let disk = MemEngine::new();
-        let (engine, _) = open(&disk, version, bytes);
-        written(&*engine, |batch| prepare(batch, 1, &keys(0..1_000))).unwrap();
-        assert_eq!((disk.dump(Space::Mvcc).len(), stored_blocks(&disk)), (1_000, 0));
-    }
+fn there_is_no_block_beyond_the_memory() {
+    let disk = MemEngine::new();
+    let (engine, _) = open(&disk, 1 << 10);
+    written(&*engine, |batch| prepare(batch, 1, &keys(0..1_000))).unwrap();
+    assert_eq!((disk.dump(Space::Mvcc).len(), stored_blocks(&disk)), (1_000, 0));
 }
 
 #[test]
 fn a_full_disk_leaves_the_blocks_as_they_were() {
     let disk = MemEngine::new();
-    let (engine, _) = open(&disk, Version::NEWEST, 1 << 20);
+    let (engine, _) = open(&disk, 1 << 20);
     written(&*engine, |batch| prepare(batch, 1, &keys(0..500))).unwrap();
     let before = engine.snapshot().unwrap();
     disk.set_capacity(Some(1));
@@ -267,7 +264,7 @@ fn a_full_disk_leaves_the_blocks_as_they_were() {
 fn two_ranges_resolve_one_block_at_the_same_time() {
     for _ in 0..20 {
         let disk = MemEngine::new();
-        let (engine, _) = open(&disk, Version::NEWEST, 1 << 20);
+        let (engine, _) = open(&disk, 1 << 20);
         let all = keys(0..800);
         written(&*engine, |batch| prepare(batch, 1, &all)).unwrap();
         std::thread::scope(|scope| {

@@ -16,8 +16,6 @@ const FULL: u64 = 100;
 const STUCK: u64 = 101;
 /// In this range a transaction waits for the locks.
 const WANTED: u64 = 102;
-/// This node knows no bundles.
-const OLD: NodeId = NodeId(8);
 /// The answers of this node are lost.
 const MUTE: NodeId = NodeId(9);
 const NODE: NodeId = NodeId(2);
@@ -30,10 +28,6 @@ struct World {
 }
 
 impl BundleSender for World {
-    fn accepts(&self, node: NodeId) -> bool {
-        node != OLD
-    }
-
     fn send_bundle(&self, node: NodeId, bundle: Bundle) -> BoxFuture<'_, Result<Vec<Outcome>, CallError>> {
         let Bundle { parts, is_cleanup } = decode::<Bundle>(&encode(&bundle)).unwrap();
         self.calls.lock().push(parts.len());
@@ -93,9 +87,9 @@ fn record(txn: u128) -> Request {
 #[tokio::test(start_paused = true)]
 async fn a_step_shares_a_call_only_within_its_transaction_and_node() {
     let world = World::default();
-    let requests = [(NODE, 1, 1), (NodeId(3), 2, 1), (NODE, 3, 2), (NODE, 4, 1), (OLD, 5, 1), (OLD, 6, 1)];
+    let requests = [(NODE, 1, 1), (NodeId(3), 2, 1), (NODE, 3, 2), (NODE, 4, 1)];
     let answers = world.send_all(requests.map(|(node, range, txn)| (node, range, unlock(txn, None)))).await;
-    assert_eq!(answers, "1 alone alone 4 alone alone");
+    assert_eq!(answers, "1 alone alone 4");
     assert_eq!(*world.calls.lock(), [2]);
 }
 
