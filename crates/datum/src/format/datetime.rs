@@ -171,6 +171,24 @@ fn find_key(rest: &str) -> Option<(Key, Case, &'static str)> {
     )
 }
 
+/// A parsed format of dates, times and intervals.
+pub struct DateTimeFormat {
+    nodes: Vec<Node>,
+    is_empty: bool,
+}
+
+impl DateTimeFormat {
+    /// What is no pattern stands for itself.
+    pub fn parse(format: &str) -> DateTimeFormat {
+        DateTimeFormat { nodes: parse_format(format), is_empty: format.is_empty() }
+    }
+
+    /// Whether a pattern has `TM`, which asks for the names of a locale.
+    pub fn translates(&self) -> bool {
+        self.nodes.iter().any(|node| matches!(node, Node::Action { translate: true, .. }))
+    }
+}
+
 /// Parses a format.
 pub(super) fn parse_format(format: &str) -> Vec<Node> {
     let mut nodes = Vec::new();
@@ -269,16 +287,16 @@ struct Moment<'a> {
 }
 
 /// to_char(timestamp, format). `None` is NULL.
-pub fn timestamp_to_char(ts: i64, format: &str) -> Result<Option<String>> {
-    if format.is_empty() || is_infinite(ts) {
+pub fn timestamp_to_char(ts: i64, format: DateTimeFormat) -> Result<Option<String>> {
+    if format.is_empty || is_infinite(ts) {
         return Ok(None);
     }
     Moment { civil: civil_from_timestamp(ts), interval: None, zone: None }.write(format).map(Some)
 }
 
 /// to_char(timestamptz, format), in the session's zone. `None` is NULL.
-pub fn timestamptz_to_char(ts: i64, format: &str, settings: &FormatSettings) -> Result<Option<String>> {
-    if format.is_empty() || is_infinite(ts) {
+pub fn timestamptz_to_char(ts: i64, format: DateTimeFormat, settings: &FormatSettings) -> Result<Option<String>> {
+    if format.is_empty || is_infinite(ts) {
         return Ok(None);
     }
     let zone = &settings.timezone;
@@ -288,8 +306,8 @@ pub fn timestamptz_to_char(ts: i64, format: &str, settings: &FormatSettings) -> 
 }
 
 /// to_char(interval, format). `None` is NULL.
-pub fn interval_to_char(interval: Interval, format: &str) -> Result<Option<String>> {
-    if format.is_empty() || interval.is_infinite() {
+pub fn interval_to_char(interval: Interval, format: DateTimeFormat) -> Result<Option<String>> {
+    if format.is_empty || interval.is_infinite() {
         return Ok(None);
     }
     Moment { civil: Civil::from_interval(interval), interval: Some(interval), zone: None }
@@ -298,9 +316,9 @@ pub fn interval_to_char(interval: Interval, format: &str) -> Result<Option<Strin
 }
 
 impl Moment<'_> {
-    fn write(&self, format: &str) -> Result<String> {
+    fn write(&self, format: DateTimeFormat) -> Result<String> {
         let mut out = String::new();
-        for node in parse_format(format) {
+        for node in format.nodes {
             match node {
                 Node::Text(c) | Node::Separator(c) => out.push(c),
                 Node::Space => out.push(' '),

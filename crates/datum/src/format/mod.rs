@@ -7,8 +7,8 @@ mod datetime;
 mod number;
 mod read;
 
-pub use datetime::{interval_to_char, timestamp_to_char, timestamptz_to_char};
-pub use number::{float_to_char, int_to_char, numeric_to_char, real_to_char, to_number};
+pub use datetime::{DateTimeFormat, interval_to_char, timestamp_to_char, timestamptz_to_char};
+pub use number::{NumberFormat, float_to_char, int_to_char, numeric_to_char, real_to_char, to_number};
 pub use read::standard::read_standard;
 pub use read::{to_date, to_timestamp};
 

@@ -81,6 +81,8 @@ struct Shape {
     roman: bool,
     shift: bool,
     exponent: bool,
+    locale_marks: bool,
+    currency: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -89,6 +91,31 @@ enum SignPlace {
     None,
     Before,
     After,
+}
+
+/// A parsed format of numbers.
+pub struct NumberFormat {
+    nodes: Vec<Node>,
+    shape: Shape,
+    is_empty: bool,
+}
+
+impl NumberFormat {
+    /// Fails with 42601 if its patterns exclude each other.
+    pub fn parse(format: &str) -> Result<NumberFormat> {
+        let (nodes, shape) = parse(format)?;
+        Ok(NumberFormat { nodes, shape, is_empty: format.is_empty() })
+    }
+
+    /// Whether it has `D` or `G`, the marks of a locale.
+    pub fn has_locale_marks(&self) -> bool {
+        self.shape.locale_marks
+    }
+
+    /// Whether it has `L`, the currency symbol of a locale.
+    pub fn has_currency(&self) -> bool {
+        self.shape.currency
+    }
 }
 
 fn parse(format: &str) -> Result<(Vec<Node>, Shape)> {
@@ -142,6 +169,8 @@ impl Shape {
         if self.exponent && !matches!(key, Key::Ordinal(_)) {
             return error("\"EEEE\" must be the last pattern used");
         }
+        self.locale_marks |= matches!(key, Key::LocalePoint | Key::Group);
+        self.currency |= key == Key::Currency;
         match key {
             Key::Nine => {
                 if self.brackets {
@@ -256,8 +285,8 @@ impl Shape {
 }
 
 /// to_char(numeric, format)
-pub fn numeric_to_char(value: &Numeric, format: &str) -> Result<String> {
-    let (nodes, mut shape) = parse(format)?;
+pub fn numeric_to_char(value: &Numeric, format: NumberFormat) -> Result<String> {
+    let NumberFormat { nodes, mut shape, .. } = format;
     if shape.roman {
         let int = Some(value.to_i32()?);
         return Writer::new(&mut shape, "", false, 0).run(&nodes, roman(int));
@@ -279,24 +308,24 @@ pub fn numeric_to_char(value: &Numeric, format: &str) -> Result<String> {
 }
 
 /// to_char(integer, format) and to_char(bigint, format)
-pub fn int_to_char(value: i64, format: &str) -> Result<String> {
+pub fn int_to_char(value: i64, format: NumberFormat) -> Result<String> {
     numeric_to_char(&Numeric::from_i64(value), format)
 }
 
 /// to_char(double precision, format)
-pub fn float_to_char(value: f64, format: &str) -> Result<String> {
+pub fn float_to_char(value: f64, format: NumberFormat) -> Result<String> {
     digits_to_char(value, f64::DIGITS as usize, format)
 }
 
 /// to_char(real, format)
-pub fn real_to_char(value: f32, format: &str) -> Result<String> {
+pub fn real_to_char(value: f32, format: NumberFormat) -> Result<String> {
     let significant = if crate::semantics::is_legacy() { f64::DIGITS } else { f32::DIGITS };
     digits_to_char(value.into(), significant as usize, format)
 }
 
 /// Shows no more decimals than are `significant`.
-fn digits_to_char(value: f64, significant: usize, format: &str) -> Result<String> {
-    let (nodes, mut shape) = parse(format)?;
+fn digits_to_char(value: f64, significant: usize, format: NumberFormat) -> Result<String> {
+    let NumberFormat { nodes, mut shape, .. } = format;
     if shape.roman {
         let int = value.round_ties_even();
         let int = (int.abs() < 2147483648.0).then_some(int as i32);
@@ -664,11 +693,11 @@ impl<'a> Writer<'a> {
 }
 
 /// to_number(text, format). `None` is NULL.
-pub fn to_number(text: &str, format: &str) -> Result<Option<Numeric>> {
-    if format.is_empty() {
+pub fn to_number(text: &str, format: NumberFormat) -> Result<Option<Numeric>> {
+    let NumberFormat { nodes, shape, is_empty } = format;
+    if is_empty {
         return Ok(None);
     }
-    let (nodes, shape) = parse(format)?;
     if shape.exponent {
         return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "\"EEEE\" not supported for input"));
     }

@@ -149,14 +149,14 @@ proptest! {
     fn any_pattern(input in likely(), pattern in patterns(), months: i32, days: i32, micros: i64, number: i64, scale in 0u16..30, s in settings()) {
         let interval = Interval { months, days, micros };
         let ts = micros.rem_euclid(datetime::TIMESTAMP_END - 1);
-        let _ = format::interval_to_char(interval, &pattern);
-        let _ = format::timestamp_to_char(ts, &pattern);
-        let _ = format::timestamptz_to_char(ts - 210_000_000_000_000_000, &pattern, &s);
+        let _ = format::interval_to_char(interval, format::DateTimeFormat::parse(&pattern));
+        let _ = format::timestamp_to_char(ts, format::DateTimeFormat::parse(&pattern));
+        let _ = format::timestamptz_to_char(ts - 210_000_000_000_000_000, format::DateTimeFormat::parse(&pattern), &s);
         let _ = format::to_timestamp(&input, &pattern, &s);
         let _ = format::to_date(&input, &pattern);
-        let _ = format::to_number(&input, &pattern);
-        let _ = format::numeric_to_char(&Numeric::from_i128_scaled(number.into(), scale), &pattern);
-        let _ = format::float_to_char(number as f64 / 1000.0, &pattern);
+        let _ = format::NumberFormat::parse(&pattern).and_then(|parsed| format::to_number(&input, parsed));
+        let _ = format::NumberFormat::parse(&pattern).and_then(|parsed| format::numeric_to_char(&Numeric::from_i128_scaled(number.into(), scale), parsed));
+        let _ = format::NumberFormat::parse(&pattern).and_then(|parsed| format::float_to_char(number as f64 / 1000.0, parsed));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! `testdata/postgres.py` writes these files.
 
 use datum::cast::cast;
+use datum::format::{DateTimeFormat, NumberFormat};
 use datum::settings::{ByteaOutput, DateOrder, DateStyle, IntervalStyle};
 use datum::{
     ColumnType, Datum, FormatSettings, Interval, Jsonb, Numeric, Result, TimeZone, Type, binary, datetime,
@@ -283,15 +284,15 @@ fn formats() {
     check("format.tsv", 3, |case| {
         let [op, value, pattern] = case else { panic!("three fields") };
         match op.as_str() {
-            "numeric" => format::numeric_to_char(&Numeric::parse(value)?, pattern).map(Some),
-            "bigint" => format::int_to_char(value.parse().unwrap(), pattern).map(Some),
-            "double precision" => format::float_to_char(text::parse_f64(value)?, pattern).map(Some),
-            "to_number" => Ok(format::to_number(value, pattern)?.map(|n| n.to_string())),
-            "timestamp" => format::timestamp_to_char(datetime::parse_timestamp(value, &s)?, pattern),
+            "numeric" => format::numeric_to_char(&Numeric::parse(value)?, NumberFormat::parse(pattern)?).map(Some),
+            "bigint" => format::int_to_char(value.parse().unwrap(), NumberFormat::parse(pattern)?).map(Some),
+            "double precision" => format::float_to_char(text::parse_f64(value)?, NumberFormat::parse(pattern)?).map(Some),
+            "to_number" => Ok(format::to_number(value, NumberFormat::parse(pattern)?)?.map(|n| n.to_string())),
+            "timestamp" => format::timestamp_to_char(datetime::parse_timestamp(value, &s)?, DateTimeFormat::parse(pattern)),
             "timestamptz" => {
-                format::timestamptz_to_char(datetime::parse_timestamptz(value, &s)?, pattern, &s)
+                format::timestamptz_to_char(datetime::parse_timestamptz(value, &s)?, DateTimeFormat::parse(pattern), &s)
             }
-            "interval" => format::interval_to_char(Interval::parse(value, -1, &s)?, pattern),
+            "interval" => format::interval_to_char(Interval::parse(value, -1, &s)?, DateTimeFormat::parse(pattern)),
             "to_timestamp" => {
                 let ts = Datum::TimestampTz(format::to_timestamp(value, pattern, &s)?);
                 Ok(Some(text::to_string(&ts, Type::TimestampTz, &s)))

@@ -3,6 +3,7 @@
 
 use datum::datetime::{self, Interval, TimeZone};
 use datum::error::{Error, Result, invalid, sqlstate};
+use datum::format::DateTimeFormat;
 use datum::numeric::Numeric;
 use datum::value::Datum;
 use datum::{format, get};
@@ -95,15 +96,15 @@ scalars! {
     make_timestamptz_at_timezone(y: i4, mo: i4, d: i4, h: i4, m: i4, s: f8, zone: txt) => datetime::make_timestamp(y, mo, d, h, m, s).and_then(|t| sane_zone(zone)?.to_utc(t)).map(tstz);
     make_interval(y: i4, mo: i4, w: i4, d: i4, h: i4, m: i4, s: f8) => Interval::make(y, mo, w, d, h, m, s);
 
-    timestamp_to_char[ctx](t: timestamp, f: txt) => locales::check_dates(f, ctx).and_then(|()| format::timestamp_to_char(t, f));
-    timestamptz_to_char[ctx](t: timestamptz, f: txt) => locales::check_dates(f, ctx).and_then(|()| format::timestamptz_to_char(t, f, ctx.settings()));
-    interval_to_char(i: interval, f: txt) => format::interval_to_char(i, f);
-    int4_to_char[ctx](n: i4, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::int_to_char(i64::from(n), f));
-    int8_to_char[ctx](n: i8, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::int_to_char(n, f));
-    float4_to_char[ctx](x: f4, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::real_to_char(x, f));
-    float8_to_char[ctx](x: f8, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::float_to_char(x, f));
-    numeric_to_char[ctx](x: num, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::numeric_to_char(x, f));
-    numeric_to_number[ctx](s: txt, f: txt) => locales::check_numbers(f, ctx).and_then(|()| format::to_number(s, f));
+    timestamp_to_char[ctx](t: timestamp, f: txt) => locales::date_format(f, ctx).and_then(|f| format::timestamp_to_char(t, f));
+    timestamptz_to_char[ctx](t: timestamptz, f: txt) => locales::date_format(f, ctx).and_then(|f| format::timestamptz_to_char(t, f, ctx.settings()));
+    interval_to_char(i: interval, f: txt) => format::interval_to_char(i, DateTimeFormat::parse(f));
+    int4_to_char[ctx](n: i4, f: txt) => locales::number_format(f, ctx).and_then(|f| format::int_to_char(i64::from(n), f));
+    int8_to_char[ctx](n: i8, f: txt) => locales::number_format(f, ctx).and_then(|f| format::int_to_char(n, f));
+    float4_to_char[ctx](x: f4, f: txt) => locales::number_format(f, ctx).and_then(|f| format::real_to_char(x, f));
+    float8_to_char[ctx](x: f8, f: txt) => locales::number_format(f, ctx).and_then(|f| format::float_to_char(x, f));
+    numeric_to_char[ctx](x: num, f: txt) => locales::number_format(f, ctx).and_then(|f| format::numeric_to_char(x, f));
+    numeric_to_number[ctx](s: txt, f: txt) => locales::number_format(f, ctx).and_then(|f| format::to_number(s, f));
     to_date(s: txt, f: txt) => format::to_date(s, f).map(Datum::Date);
     to_timestamp[ctx](s: txt, f: txt) => format::to_timestamp(s, f, ctx.settings()).map(tstz);
     float8_timestamptz(x: f8) => datetime::timestamptz_from_epoch(x).map(tstz);
@@ -124,7 +125,7 @@ scalars! {
     now[ctx]() => tstz(ctx.session.transaction_timestamp());
     statement_timestamp[ctx]() => tstz(ctx.session.statement_timestamp());
     clock_timestamp[ctx]() => tstz(ctx.session.clock_timestamp());
-    timeofday[ctx]() => format::timestamptz_to_char(ctx.session.clock_timestamp(), "Dy Mon DD HH24:MI:SS.US YYYY TZ", ctx.settings());
+    timeofday[ctx]() => format::timestamptz_to_char(ctx.session.clock_timestamp(), DateTimeFormat::parse("Dy Mon DD HH24:MI:SS.US YYYY TZ"), ctx.settings());
     current_date[ctx]() => Datum::Date(today(ctx).div_euclid(DAY) as i32);
     current_time[ctx]() => current_timetz(ctx);
     localtime[ctx]() => Datum::Time(local(ctx.session.transaction_timestamp(), ctx).rem_euclid(DAY));

@@ -1,5 +1,6 @@
 //! Refuses the formats of `to_char` and `to_number` whose result depends on a locale that Holdfast does not have.
 
+use datum::format::{DateTimeFormat, NumberFormat};
 use datum::{Error, Result};
 
 use crate::EvalContext;
@@ -7,31 +8,25 @@ use crate::EvalContext;
 /// The locales that have the names of days and months, and the marks in numbers, of Holdfast's formats.
 const ENGLISH: &[&str] = &["en_US", "en_GB", "en_AU", "en_CA", "en-US", "English_United"];
 
-/// Returns 0A000 if the format of a date has `TM`, and `lc_time` is not English.
-pub(super) fn check_dates(format: &str, ctx: &EvalContext<'_>) -> Result<()> {
-    let translates = unquoted(format).any(|part| part.contains("TM") || part.contains("tm"));
-    if translates { require("lc_time", ENGLISH, "TM", ctx) } else { Ok(()) }
+/// Parses the format of a date. Returns 0A000 if it has `TM`, and `lc_time` is not English.
+pub(super) fn date_format(text: &str, ctx: &EvalContext<'_>) -> Result<DateTimeFormat> {
+    let format = DateTimeFormat::parse(text);
+    if format.translates() {
+        require("lc_time", ENGLISH, "TM", ctx)?;
+    }
+    Ok(format)
 }
 
 /// The same for `D` and `G` with `lc_numeric`, and for `L` with `lc_monetary`.
-pub(super) fn check_numbers(format: &str, ctx: &EvalContext<'_>) -> Result<()> {
-    for part in unquoted(format) {
-        let mut before = b' ';
-        for letter in part.bytes().map(|letter| letter.to_ascii_uppercase()) {
-            match (before, letter) {
-                (b'S', b'G') | (b'P', b'L') => {}
-                (_, b'D' | b'G') => require("lc_numeric", ENGLISH, "D or G", ctx)?,
-                (_, b'L') => require("lc_monetary", &[], "L", ctx)?,
-                _ => {}
-            }
-            before = letter;
-        }
+pub(super) fn number_format(text: &str, ctx: &EvalContext<'_>) -> Result<NumberFormat> {
+    let format = NumberFormat::parse(text)?;
+    if format.has_locale_marks() {
+        require("lc_numeric", ENGLISH, "D or G", ctx)?;
     }
-    Ok(())
-}
-
-fn unquoted(format: &str) -> impl Iterator<Item = &str> {
-    format.split('"').step_by(2)
+    if format.has_currency() {
+        require("lc_monetary", &[], "L", ctx)?;
+    }
+    Ok(format)
 }
 
 /// Returns 0A000 unless the setting names the locale `C`, or one that begins as one of the `others`.
