@@ -11,6 +11,7 @@ mod expression;
 pub mod partition;
 mod query;
 mod sql_json;
+mod stored_names;
 mod tree;
 
 use catalog::{
@@ -23,6 +24,7 @@ use crate::parse::ast;
 pub use expression::{Names, explained, expression};
 pub use sql_eval::deparse::quote_string;
 pub use sql_eval::functions::text::quote_identifier;
+pub use stored_names::{id_in_name, stored_collation_name, stored_id, stored_routine_name};
 pub(crate) use tree::sql_value;
 
 /// `schema.name`, each quoted where it needs to be.

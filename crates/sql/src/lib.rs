@@ -41,7 +41,7 @@ pub use sql_parser::{
 };
 use sql_parser::{stack, to_characters};
 
-pub use crate::bind::collation::{fits_parent, key_collation, stored_collation_name, yields_to_parent};
+pub use crate::bind::collation::{fits_parent, key_collation, yields_to_parent};
 pub use crate::bind::ctid::KEY_OF_ROW;
 pub use crate::bind::current_of::{CURRENT_OF, CURSOR_KEY_CALL};
 pub use crate::bind::duplicates::{check_duplicate_call, extension_with_auxiliary, extension_with_routine};
@@ -62,7 +62,6 @@ pub use crate::bind::routine_body::{
     BodyColumns, ExpectedResult, RoutineParameters, bind_result, body_text, columns_in_body, parse_body,
     result_columns,
 };
-pub use crate::bind::routine_call::stored_routine_name;
 pub use crate::bind::routine_of_text;
 pub use crate::bind::semantics::renew_index;
 pub use crate::bind::set_functions::{SET_FUNCTIONS, declared_set_function};
@@ -83,6 +82,7 @@ pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses, functions_in, is_i
 pub use crate::bind::variables::{VariableConflict, Variables};
 pub use crate::bind::writable::{updatable_columns, view_writes};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable};
+pub use crate::deparse::{stored_collation_name, stored_routine_name};
 pub use crate::logical::{is_leakproof, same_expr};
 pub use crate::stack::with_stack;
 pub use crate::statement::{Statement, StatementKind};

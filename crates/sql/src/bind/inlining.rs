@@ -21,7 +21,7 @@ use sql_eval::{Expr, routine};
 
 use super::Binder;
 use super::routine_body::{RoutineParameters, parse_body};
-use super::routine_call::stored_routine_name;
+use crate::deparse::stored_routine_name;
 use crate::BindContext;
 use crate::logical::{Rel, volatile};
 use crate::parse::ast::Statement;

@@ -18,6 +18,7 @@ use super::scope::{Clause, Level};
 use super::set_functions::set_functions;
 use crate::effects::with_volatility;
 use crate::logical::{same_expr, volatile};
+use crate::deparse::stored_id;
 use crate::parse::ast::{FunctionCall, NO_POS, Name, Pos, TypeName};
 use crate::parse::keywords::{Class, K};
 use crate::statement::Call;
@@ -69,17 +70,6 @@ impl RoutineApplication {
         }
         args
     }
-}
-
-/// The name of a routine in stored expressions. It stays the same when the routine is renamed or gets overloads.
-pub fn stored_routine_name(id: DescriptorId) -> String {
-    format!("\"#{}\"", id.0)
-}
-
-/// The id in such a name, without its quotes.
-pub(crate) fn stored_routine_id(call: &FunctionCall) -> Option<DescriptorId> {
-    let [name] = call.name.as_slice() else { return None };
-    name.text.strip_prefix('#')?.parse().ok().map(DescriptorId)
 }
 
 /// The names and types of the fields, if the expression calls a routine that returns a row of known columns.
@@ -232,7 +222,7 @@ impl Binder<'_> {
     }
 
     fn choose_routine(&mut self, call: &FunctionCall, kind: RoutineKind, pos: Pos) -> Result<Option<Callee>> {
-        let stored = stored_routine_id(call).filter(|_| self.stored_text || self.path.is_some());
+        let stored = stored_id(&call.name).filter(|_| self.stored_text || self.path.is_some());
         let mut routines: Vec<Arc<RoutineDescriptor>> = match stored {
             Some(id) => self.catalog.routine_by_id(id).into_iter().collect(),
             None => self.routines_named(&call.name)?,

@@ -24,7 +24,7 @@ use super::domain_overloads::has_domain;
 use super::duplicates::duplicated_extension;
 use super::errors::no_function;
 use super::from::without_position;
-use super::routine_call::{stored_routine_name, written_signature};
+use super::routine_call::written_signature;
 use super::routine_overloads::{Overload, PolymorphicTypes, overloads};
 use crate::BindContext;
 use crate::parse::ast::{self, Arg, ExprKind, FunctionCall, NO_POS, Name, Pos};
@@ -56,7 +56,7 @@ pub fn bind_aggregate(
     let aggregate = routine.aggregate.as_ref().ok_or_else(|| Error::internal("a routine is no aggregate"))?;
     let name = |function: &SupportFunction| {
         let text = match function.oid >= catalog::FIRST_USER_ID {
-            true => stored_routine_name(DescriptorId(function.oid)),
+            true => crate::stored_routine_name(DescriptorId(function.oid)),
             false => crate::deparse::quote_identifier(&function.name),
         };
         crate::parse::parser::Parser::new(&text)?.col_label().map(|name| vec![name])

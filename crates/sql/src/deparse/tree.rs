@@ -466,7 +466,7 @@ impl<'a> Printer<'a> {
                 self.open();
                 self.part(inner, Parent::Other);
                 self.push(" COLLATE ");
-                let stored = crate::bind::collation::stored_collation_id(name);
+                let stored = super::stored_id(name);
                 match stored.and_then(|id| self.style.names?.collation(id)) {
                     Some(shown) => self.push(&shown),
                     None => self.qname(name),
@@ -677,7 +677,7 @@ impl<'a> Printer<'a> {
             }
             _ => {}
         }
-        let stored = crate::bind::routine_call::stored_routine_id(call);
+        let stored = super::stored_id(&call.name);
         let routine = stored.and_then(|id| self.style.names?.routine(id));
         match (&routine, call.name.as_slice()) {
             (Some((name, _)), _) => self.push(name),

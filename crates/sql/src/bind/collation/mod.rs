@@ -24,7 +24,7 @@ use self::derivation::Derivation;
 pub(super) use self::expressions::over_keys;
 use super::Binder;
 use super::ddl::full;
-use crate::deparse::quote_identifier;
+use crate::deparse::stored_id;
 use crate::logical::{ColId, ColMeta, CteRel, Rel, same_expr};
 use crate::parse::ast::{self, Name, Pos};
 
@@ -65,7 +65,7 @@ impl<'b> Lowering<'b> {
 impl Binder<'_> {
     /// A collation by name; `None` if there is none.
     pub(super) fn find_collation(&self, name: &[Name]) -> Result<Option<Arc<CollationDescriptor>>> {
-        if let Some(found) = stored_collation_id(name).and_then(|id| self.catalog.collation_by_id(id)) {
+        if let Some(found) = stored_id(name).and_then(|id| self.catalog.collation_by_id(id)) {
             return Ok(Some(found));
         }
         if let ([name], true) = (name, self.stored_text) {
@@ -330,20 +330,6 @@ pub fn yields_to_parent(name: &str, parent: ColumnType, child: ColumnType) -> Op
             format!("column \"{name}\" gets the collation of its parent instead of \"{}\"", own.name);
         Error::new(sqlstate::WARNING, message)
     })
-}
-
-/// The name of a collation in stored text. A user's collation has its OID there, because it can be renamed.
-pub fn stored_collation_name(oid: u32) -> String {
-    match CollationDescriptor::predefined_by_id(DescriptorId(oid)) {
-        Some(predefined) => quote_identifier(&predefined.name),
-        None => format!("\"#{oid}\""),
-    }
-}
-
-/// The inverse of [`stored_collation_name`] for a user's collation.
-pub(crate) fn stored_collation_id(name: &[Name]) -> Option<DescriptorId> {
-    let [name] = name else { return None };
-    name.text.strip_prefix('#')?.parse().ok().map(DescriptorId)
 }
 
 pub(super) fn column_types(table: &TableDescriptor) -> impl Iterator<Item = ColumnType> {

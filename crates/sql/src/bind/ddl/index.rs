@@ -134,6 +134,5 @@ pub(crate) fn expression_name(e: &ast::Expr) -> String {
 /// The text calls a user's function by its id, which `routine_name` looks up.
 pub fn index_key_name(text: &str, routine_name: impl Fn(catalog::DescriptorId) -> Option<String>) -> String {
     let name = crate::parse::parse_expr(text).map_or_else(|_| "expr".to_owned(), |e| expression_name(&e));
-    let id = name.strip_prefix('#').and_then(|id| id.parse().ok());
-    id.map(catalog::DescriptorId).and_then(routine_name).unwrap_or(name)
+    crate::deparse::id_in_name(&name).and_then(routine_name).unwrap_or(name)
 }

@@ -79,7 +79,7 @@ impl Binder<'_> {
 
     fn create_routine(&mut self, create: &ast::CreateRoutine) -> Result<CreateRoutine> {
         let name = self.new_name(&create.name, false).map_err(without_position)?;
-        if name.name.strip_prefix('#').is_some_and(|digits| digits.parse::<u32>().is_ok()) {
+        if crate::deparse::id_in_name(&name.name).is_some() {
             return Err(Error::new(
                 sqlstate::RESERVED_NAME,
                 format!("routine name \"{}\" is reserved", name.name),

@@ -1,0 +1,32 @@
+//! The names that only stored text has. The binder reads them back.
+//!
+//! A user's routine or collation is written as `"#16390"`, which stays the same when it is renamed or gets overloads.
+
+use catalog::{CollationDescriptor, DescriptorId};
+
+use super::quote_identifier;
+use crate::parse::ast::Name;
+
+/// The name of a routine in stored text.
+pub fn stored_routine_name(id: DescriptorId) -> String {
+    format!("\"#{}\"", id.0)
+}
+
+/// The name of a collation in stored text.
+pub fn stored_collation_name(oid: u32) -> String {
+    match CollationDescriptor::predefined_by_id(DescriptorId(oid)) {
+        Some(predefined) => quote_identifier(&predefined.name),
+        None => stored_routine_name(DescriptorId(oid)),
+    }
+}
+
+/// The id in the stored name of a user's routine or collation.
+pub fn stored_id(name: &[Name]) -> Option<DescriptorId> {
+    let [name] = name else { return None };
+    id_in_name(&name.text)
+}
+
+/// The same for the text of a name, without its quotes.
+pub fn id_in_name(name: &str) -> Option<DescriptorId> {
+    name.strip_prefix('#')?.parse().ok().map(DescriptorId)
+}
