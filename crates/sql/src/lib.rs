@@ -16,11 +16,10 @@
 //!
 //! Everything here is synchronous and pure: the catalog is a value, the clock is elsewhere.
 //!
-//! This crate has the binder, [`deparse`], [`explain`] and the compiler of [`plpgsql`]. It calls the crates `sql-parser`
-//! and `sql-optimizer`, and re-exports what its users need of them. Neither of the two depends on the binder.
+//! This crate has the binder, [`explain`] and the compiler of [`plpgsql`]. It calls the crates `sql-parser`,
+//! `sql-optimizer` and `sql-deparse`, and re-exports what its users need of them. None of them depends on the binder.
 
 pub mod bind;
-pub mod deparse;
 pub mod explain;
 pub mod plpgsql;
 pub mod statement;
@@ -30,6 +29,7 @@ use std::sync::Arc;
 use catalog::CatalogView;
 use datum::error::sqlstate;
 use datum::{Error, FormatSettings, Result, Type};
+pub use sql_deparse as deparse;
 use sql_eval::Expr;
 use sql_eval::expr::Session;
 pub use sql_optimizer::{TermSearch, effects, plan};
@@ -70,10 +70,8 @@ pub use crate::bind::statistics::COUNTER_FUNCTIONS;
 pub use crate::bind::stored::{StoredDefinition, bind_view};
 pub use crate::bind::system_time::{SystemTime, TimeBound};
 pub use crate::bind::table::{
-    DOMAIN_VALUE, bind_column_default, bind_default, bind_domain_expr, bind_index, bind_new_table_expr,
-    bind_table_expr,
+    bind_column_default, bind_default, bind_domain_expr, bind_index, bind_new_table_expr, bind_table_expr,
 };
-pub use crate::bind::table_oid::is_table_oid;
 pub use crate::bind::trigger::{BUILT_IN_TRIGGERS, bind_generated, bind_when, when_text};
 pub use crate::bind::type_of_text;
 pub use crate::bind::user_aggregate::{AggregateSteps, bind_aggregate};
@@ -82,7 +80,7 @@ pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses, functions_in, is_i
 pub use crate::bind::variables::{VariableConflict, Variables};
 pub use crate::bind::writable::{updatable_columns, view_writes};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable};
-pub use crate::deparse::{stored_collation_name, stored_routine_name};
+pub use crate::deparse::{DOMAIN_VALUE, is_table_oid, stored_collation_name, stored_routine_name};
 pub use crate::logical::{is_leakproof, same_expr};
 pub use crate::stack::with_stack;
 pub use crate::statement::{Statement, StatementKind};

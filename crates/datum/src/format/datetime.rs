@@ -295,7 +295,11 @@ pub fn timestamp_to_char(ts: i64, format: DateTimeFormat) -> Result<Option<Strin
 }
 
 /// to_char(timestamptz, format), in the session's zone. `None` is NULL.
-pub fn timestamptz_to_char(ts: i64, format: DateTimeFormat, settings: &FormatSettings) -> Result<Option<String>> {
+pub fn timestamptz_to_char(
+    ts: i64,
+    format: DateTimeFormat,
+    settings: &FormatSettings,
+) -> Result<Option<String>> {
     if format.is_empty || is_infinite(ts) {
         return Ok(None);
     }

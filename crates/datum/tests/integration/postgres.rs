@@ -284,15 +284,28 @@ fn formats() {
     check("format.tsv", 3, |case| {
         let [op, value, pattern] = case else { panic!("three fields") };
         match op.as_str() {
-            "numeric" => format::numeric_to_char(&Numeric::parse(value)?, NumberFormat::parse(pattern)?).map(Some),
-            "bigint" => format::int_to_char(value.parse().unwrap(), NumberFormat::parse(pattern)?).map(Some),
-            "double precision" => format::float_to_char(text::parse_f64(value)?, NumberFormat::parse(pattern)?).map(Some),
-            "to_number" => Ok(format::to_number(value, NumberFormat::parse(pattern)?)?.map(|n| n.to_string())),
-            "timestamp" => format::timestamp_to_char(datetime::parse_timestamp(value, &s)?, DateTimeFormat::parse(pattern)),
-            "timestamptz" => {
-                format::timestamptz_to_char(datetime::parse_timestamptz(value, &s)?, DateTimeFormat::parse(pattern), &s)
+            "numeric" => {
+                format::numeric_to_char(&Numeric::parse(value)?, NumberFormat::parse(pattern)?).map(Some)
             }
-            "interval" => format::interval_to_char(Interval::parse(value, -1, &s)?, DateTimeFormat::parse(pattern)),
+            "bigint" => format::int_to_char(value.parse().unwrap(), NumberFormat::parse(pattern)?).map(Some),
+            "double precision" => {
+                format::float_to_char(text::parse_f64(value)?, NumberFormat::parse(pattern)?).map(Some)
+            }
+            "to_number" => {
+                Ok(format::to_number(value, NumberFormat::parse(pattern)?)?.map(|n| n.to_string()))
+            }
+            "timestamp" => format::timestamp_to_char(
+                datetime::parse_timestamp(value, &s)?,
+                DateTimeFormat::parse(pattern),
+            ),
+            "timestamptz" => format::timestamptz_to_char(
+                datetime::parse_timestamptz(value, &s)?,
+                DateTimeFormat::parse(pattern),
+                &s,
+            ),
+            "interval" => {
+                format::interval_to_char(Interval::parse(value, -1, &s)?, DateTimeFormat::parse(pattern))
+            }
             "to_timestamp" => {
                 let ts = Datum::TimestampTz(format::to_timestamp(value, pattern, &s)?);
                 Ok(Some(text::to_string(&ts, Type::TimestampTz, &s)))

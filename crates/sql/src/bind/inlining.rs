@@ -21,8 +21,8 @@ use sql_eval::{Expr, routine};
 
 use super::Binder;
 use super::routine_body::{RoutineParameters, parse_body};
-use crate::deparse::stored_routine_name;
 use crate::BindContext;
+use crate::deparse::stored_routine_name;
 use crate::logical::{Rel, volatile};
 use crate::parse::ast::Statement;
 

@@ -78,9 +78,6 @@ pub fn bind_default(text: &str, ty: ColumnType, catalog: &dyn CatalogView) -> Re
     })
 }
 
-/// What the constraints of a domain call the value.
-pub const DOMAIN_VALUE: &str = "value";
-
 /// Binds a stored expression of a domain. Its only column is the value, which has the base type.
 ///
 /// # Errors
@@ -89,7 +86,7 @@ pub fn bind_domain_expr(text: &str, base: ColumnType, catalog: &dyn CatalogView)
     // As in PostgreSQL, VALUE does not have the collation of the domain.
     let base = base.collated(None);
     alone(catalog, |b| {
-        let bound = b.text_over_row("", &[(DOMAIN_VALUE.into(), base)], text)?;
+        let bound = b.text_over_row("", &[(crate::DOMAIN_VALUE.into(), base)], text)?;
         b.evaluated(bound, [base])
     })
 }

@@ -9,21 +9,8 @@ use sql_eval::Expr;
 
 use super::Binder;
 use super::scope::Clause;
+use crate::deparse::{TABLE_OID, is_table_oid};
 use crate::parse::ast::Name;
-
-pub(crate) const TABLE_OID: &str = "tableoid";
-
-/// Whether a part of a bound check is its `tableoid`.
-pub fn is_table_oid(expr: &Expr) -> bool {
-    match expr {
-        Expr::Cast { expr, to, explicit: false } => {
-            to.ty == Type::Oid
-                && to.named_domain().is_none()
-                && matches!(**expr, Expr::Const(Datum::Oid(_), Type::Oid))
-        }
-        _ => false,
-    }
-}
 
 fn table_oid(table: DescriptorId) -> Expr {
     let value = Expr::Const(Datum::Oid(table.0), Type::Oid);

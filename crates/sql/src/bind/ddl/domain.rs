@@ -12,7 +12,7 @@ use sql_eval::collation::calls;
 use super::names::full;
 use crate::bind::Binder;
 use crate::bind::scope::Clause;
-use crate::bind::table::DOMAIN_VALUE;
+use crate::deparse::DOMAIN_VALUE;
 use crate::logical::same_expr;
 use crate::parse::ast::{self, ColumnConstraintKind as Kind, ExprKind, Name};
 use crate::statement::{AlterDomain, AlterType, CommentObject, Statement};

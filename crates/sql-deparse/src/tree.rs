@@ -2,10 +2,10 @@
 //! parentheses; pretty, only those that must be.
 
 use smol_str::SmolStr;
+use sql_parser::ast::*;
+use sql_parser::stack::with_stack;
 
 use super::{Style, quote_identifier, quote_string};
-use crate::parse::ast::*;
-use crate::stack::with_stack;
 
 /// What an expression is a part of: on this it depends whether it needs parentheses when printed prettily.
 #[derive(Clone, Copy, PartialEq)]
@@ -70,8 +70,8 @@ pub(super) fn looks_like_a_call(expr: &Expr) -> bool {
 }
 
 /// `CURRENT_DATE`, `LOCALTIME(3)` and their relatives.
-pub(crate) fn sql_value(value: crate::parse::ast::SqlValue, precision: Option<i32>) -> String {
-    use crate::parse::ast::SqlValue;
+pub fn sql_value(value: sql_parser::ast::SqlValue, precision: Option<i32>) -> String {
+    use sql_parser::ast::SqlValue;
     let word = match value {
         SqlValue::CurrentDate => "CURRENT_DATE",
         SqlValue::CurrentTime => "CURRENT_TIME",
@@ -257,7 +257,7 @@ impl<'a> Printer<'a> {
     }
 
     /// An operator, with its schema unless that is pg_catalog.
-    fn operator(&self, op: &crate::parse::ast::OpName) -> String {
+    fn operator(&self, op: &sql_parser::ast::OpName) -> String {
         let written = op.schema.as_deref().filter(|schema| *schema != "pg_catalog");
         let schema = match written.and_then(datum::extensions::with_qualifier) {
             Some(extension) => self.extension_schema(extension),
@@ -618,8 +618,8 @@ impl<'a> Printer<'a> {
         }
     }
 
-    fn subscript(&mut self, subscript: &crate::parse::ast::Subscript) {
-        use crate::parse::ast::Subscript as S;
+    fn subscript(&mut self, subscript: &sql_parser::ast::Subscript) {
+        use sql_parser::ast::Subscript as S;
         self.push("[");
         match subscript {
             S::Index(index) => self.expr(index, Parent::None),

@@ -1,9 +1,11 @@
 //! Syntax trees of queries as text, with PostgreSQL's lines and indents.
 
+use sql_eval::window::FrameExclude;
+use sql_parser::ast::*;
+use sql_parser::clause::LockWaitPolicy;
+
 use super::quote_identifier;
 use super::tree::{Parent, Printer};
-use crate::parse::ast::*;
-use crate::plan::{FrameExclude, LockWaitPolicy};
 
 /// PostgreSQL's PRETTYINDENT_STD, _JOIN and _VAR.
 const STD: i32 = 8;

@@ -5,7 +5,7 @@
 //!   bound expression ── expression() ──► text with every cast and parenthesis: what descriptors keep
 //!   kept text ── parse ── reprint() ──► the same for people: pretty drops parentheses that are not needed
 //! ```
-//! `expression.rs` prints bound trees, `tree.rs` syntax trees, `query.rs` queries.
+//! `expression.rs` prints bound trees, `tree.rs` syntax trees, `query.rs` queries. None of it needs the binder.
 
 mod expression;
 pub mod partition;
@@ -18,14 +18,15 @@ use catalog::{
     BUCKET_COUNT, CheckDescriptor, ColumnId, ForeignKeyDescriptor, IndexDescriptor, IndexKey, IndexKeyKind,
     KeyCollations, ReferentialAction, TableDescriptor,
 };
-
-use crate::parse::ast;
+use sql_parser::ast;
 
 pub use expression::{Names, explained, expression};
 pub use sql_eval::deparse::quote_string;
 pub use sql_eval::functions::text::quote_identifier;
-pub use stored_names::{id_in_name, stored_collation_name, stored_id, stored_routine_name};
-pub(crate) use tree::sql_value;
+pub use stored_names::{
+    DOMAIN_VALUE, TABLE_OID, id_in_name, is_table_oid, stored_collation_name, stored_id, stored_routine_name,
+};
+pub use tree::sql_value;
 
 /// `schema.name`, each quoted where it needs to be.
 pub fn qualified(schema: &str, name: &str) -> String {
@@ -81,7 +82,7 @@ impl Style<'_> {
 /// Prints the text of an expression in this style. Text that does not parse, which would be a bug elsewhere, is
 /// returned unchanged.
 pub fn reprint(text: &str, style: Style<'_>) -> String {
-    match crate::parse::parse_expr(text) {
+    match sql_parser::parse_expr(text) {
         Ok(parsed) => print(&parsed, style),
         Err(_) => text.to_owned(),
     }
@@ -95,7 +96,7 @@ fn print(expr: &ast::Expr, style: Style<'_>) -> String {
 
 /// A view's query as `pg_get_viewdef` shows it, semicolon included. `columns` are the view's own names of its columns.
 pub fn view(text: &str, columns: &[&str], style: Style<'_>) -> String {
-    if let Ok(parsed) = crate::parse::parse_query(text) {
+    if let Ok(parsed) = sql_parser::parse_query(text) {
         let mut printer = tree::Printer::new(style);
         printer.query(&parsed, columns);
         if !printer.gave_up {
@@ -108,7 +109,7 @@ pub fn view(text: &str, columns: &[&str], style: Style<'_>) -> String {
 /// Tables that a view's query names: schema, if it is said, and name. Names of common table expressions are not among
 /// them.
 pub fn tables_of(text: &str) -> Vec<(Option<String>, String)> {
-    match crate::parse::parse_query(text) {
+    match sql_parser::parse_query(text) {
         Ok(parsed) => {
             let mut found = Vec::new();
             query::tables(&parsed, &mut Vec::new(), &mut found);
@@ -141,7 +142,7 @@ fn index_key(table: &TableDescriptor, key: &IndexKey, style: Style<'_>) -> Strin
 
 /// A stored expression as a key of an index or of a statistics object.
 pub fn key_expression(text: &str, style: Style<'_>) -> String {
-    match crate::parse::parse_expr(text) {
+    match sql_parser::parse_expr(text) {
         Ok(parsed) => {
             let printed = print(&parsed, style);
             if tree::looks_like_a_call(&parsed) { printed } else { format!("({printed})") }
@@ -154,7 +155,7 @@ pub fn key_expression(text: &str, style: Style<'_>) -> String {
 fn collate_clause(collations: &KeyCollations, at: usize, style: Style<'_>) -> String {
     let Some(oid) = collations.written(at).map(|own| own.oid()) else { return String::new() };
     let shown = style.names.and_then(|names| names.collation(catalog::DescriptorId(oid)));
-    format!(" COLLATE {}", shown.unwrap_or_else(|| crate::stored_collation_name(oid)))
+    format!(" COLLATE {}", shown.unwrap_or_else(|| stored_collation_name(oid)))
 }
 
 /// What `pg_get_indexdef(oid, n, pretty)` says of its n-th column, from 1; `None` beyond the last.
@@ -172,7 +173,7 @@ pub fn index_column(
 }
 
 /// The direction of a key of an index or ORDER BY, without what is the default.
-pub(crate) fn direction(desc: bool, nulls_first: bool) -> &'static str {
+pub fn direction(desc: bool, nulls_first: bool) -> &'static str {
     match (desc, nulls_first) {
         (false, false) => "",
         (false, true) => " NULLS FIRST",
@@ -295,9 +296,9 @@ pub fn check_constraint(check: &CheckDescriptor, style: Style<'_>) -> String {
 pub fn domain_constraint(check: &CheckDescriptor, style: Style<'_>) -> String {
     let mut text = check_constraint(check, style);
     let mut after_dot = false;
-    for token in crate::parse::lexer::tokens(&text).unwrap_or_default() {
+    for token in sql_parser::lexer::tokens(&text).unwrap_or_default() {
         let Some(word) = text.get_mut(token.pos as usize..token.end as usize) else { continue };
-        if word == crate::DOMAIN_VALUE && !after_dot {
+        if word == DOMAIN_VALUE && !after_dot {
             word.make_ascii_uppercase();
         }
         after_dot = word == "." || word == "::";

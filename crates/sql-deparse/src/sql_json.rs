@@ -4,10 +4,10 @@ use datum::builtin::Builtin;
 use datum::{Datum, Type};
 use sql_eval::Expr;
 use sql_eval::sql_json::{self, Behavior, Clauses, Form, ItemType, Wrapper};
+use sql_parser::ast::{FunctionCall, JsonSyntax};
 
 use super::tree::{Parent, Printer};
 use super::{quote_identifier, quote_string};
-use crate::parse::ast::{FunctionCall, JsonSyntax};
 
 /// The text of a bound call, if the expression is one. `show` prints an operand.
 pub(super) fn bound(expr: &Expr, show: &dyn Fn(&Expr) -> String) -> Option<String> {

@@ -6,10 +6,10 @@ use sql_eval::collation::calls;
 use sql_eval::deparse::constant;
 use sql_eval::operand::OperandCase;
 use sql_eval::search::definitions;
+use sql_parser::stack::with_stack;
 
 use super::{quote_identifier, quote_string};
-use crate::bind::table_oid::{TABLE_OID, is_table_oid};
-use crate::stack::with_stack;
+use crate::{TABLE_OID, is_table_oid};
 
 /// Names that a bound expression does not contain.
 #[derive(Clone, Copy)]

@@ -47,7 +47,7 @@ pub fn bound(bound: &PartitionBound, types: &[ColumnType], settings: &FormatSett
 }
 
 /// `(1, MAXVALUE)`
-pub(crate) fn range_end(end: &[RangeEnd], types: &[ColumnType], settings: &FormatSettings) -> String {
+pub fn range_end(end: &[RangeEnd], types: &[ColumnType], settings: &FormatSettings) -> String {
     let values = end.iter().zip(types).map(|(end, ty)| match end {
         RangeEnd::Min => "MINVALUE".to_owned(),
         RangeEnd::Max => "MAXVALUE".to_owned(),
