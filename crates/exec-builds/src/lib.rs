@@ -35,7 +35,6 @@ mod task;
 
 use std::sync::atomic::Ordering;
 
-use base::version::Version;
 use catalog::{DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -58,7 +57,7 @@ const NEEDS_BLOCKING: &str = "this change of the schema cannot run beside writer
 
 /// Whether this node can change schemas online.
 pub fn is_available(node: &Node) -> bool {
-    node.runs_builds.load(Ordering::Relaxed) && node.version.is_active(Version::RELEASE_0_3)
+    node.runs_builds.load(Ordering::Relaxed)
 }
 
 fn number(shared: &SessionShared, setting: &str) -> Option<u64> {

@@ -63,7 +63,7 @@ pub fn copy<'a>(context: &'a BuildContext, job: &'a Run) -> BoxFuture<'a, Result
             let has_targets = of_level().any(|(_, step)| !step.targets.is_empty());
             if job.stage() < copying {
                 for (at, step) in steps.iter().enumerate() {
-                    if step.level == level && !step.targets.is_empty() && node.coordinator.can_load() {
+                    if step.level == level && !step.targets.is_empty() {
                         super::spread::targets(context, at, moment).await;
                     }
                 }

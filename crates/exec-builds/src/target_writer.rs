@@ -1,7 +1,7 @@
 //! [`TargetWriter`]: brings the entries of a piece into their order, and writes them.
 //!
 //! ```text
-//!   a page whose entries go on ascending ───────────────┬─► sorted blocks; below cluster version 7, transactions
+//!   a page whose entries go on ascending ───────────────┬─► sorted blocks
 //!   any other page ──► sorter ── at the end of the run ─┘
 //! ```
 
@@ -9,17 +9,14 @@ use base::Key;
 use base::memory::Reservation;
 use exec_state::error::{corrupt, from_txn};
 use exec_state::planted::{self, Bug};
-use futures::{StreamExt as _, TryStreamExt as _};
 use jobs::{PieceRun, Result};
 use txn::{Entries, ExistingKeys, LoadError, LoadOptions, Loader, Sorter};
 
 use super::context::BuildContext;
 
 base::threshold! {
-    /// An online build takes this much from its sorter at once. Below cluster version 7 it is the size of a commit.
+    /// An online build takes this much from its sorter at once.
     BATCH_BYTES: usize = 1 << 20, Bytes "ddl.batch_bytes", drawn 256..=(16 << 10);
-    /// The batches that a piece of an online build commits at the same time, below cluster version 7.
-    BATCHES_AT_ONCE: usize = 3, Count "ddl.batches_at_once", drawn 1..=2;
 }
 
 /// Writes the entries of one step.
@@ -29,7 +26,7 @@ pub(super) struct TargetWriter<'a> {
     sorter: Sorter,
     /// The size of its temporary files.
     spilled: Reservation,
-    loader: Option<Loader>,
+    loader: Loader,
     /// The key that was written last in this run.
     last_key: Vec<u8>,
 }
@@ -44,7 +41,7 @@ impl<'a> TargetWriter<'a> {
             shard_around: Some(catalog::Place::shard_around),
             ..LoadOptions::default()
         };
-        let loader = coordinator.can_load().then(|| coordinator.loader(options));
+        let loader = coordinator.loader(options);
         TargetWriter {
             context,
             run,
@@ -82,9 +79,8 @@ impl<'a> TargetWriter<'a> {
             }
             self.write(entries).await?;
         }
-        if let Some(loader) = &mut self.loader
-            && !planted::on(Bug::SaveBeforeFlush)
-            && let Err(error) = loader.flush().await
+        if !planted::on(Bug::SaveBeforeFlush)
+            && let Err(error) = self.loader.flush().await
         {
             return Err(load_failed(self.run, error).await);
         }
@@ -99,8 +95,7 @@ impl<'a> TargetWriter<'a> {
             limits.before_job_writes(entries.bytes() as u64).await;
         }
         let previous = std::mem::replace(&mut self.last_key, entries.get(entries.len() - 1).0.to_vec());
-        let Some(loader) = &mut self.loader else { return commit(self.context, self.run, entries).await };
-        match load(loader, &entries, &previous).await {
+        match load(&mut self.loader, &entries, &previous).await {
             Ok(()) => Ok(()),
             Err(error) => Err(load_failed(self.run, error).await),
         }
@@ -118,18 +113,6 @@ async fn load(loader: &mut Loader, entries: &Entries, previous: &[u8]) -> std::r
         }
         loader.add(key, value).await?;
     }
-    Ok(())
-}
-
-/// Writes entries in ordinary transactions, which nodes of release 0.3.0 understand.
-async fn commit(context: &BuildContext, run: &PieceRun, entries: Entries) -> Result<()> {
-    let keys_max = context.batch_rows.min(context.node.coordinator.settings().admission.step_keys_max());
-    let pairs = entries.into_pairs();
-    let mut batches = Vec::new();
-    for batch in pairs.chunks(keys_max) {
-        batches.push(exec_operators::dml::boxed(run.write(batch)));
-    }
-    futures::stream::iter(batches).buffer_unordered(BATCHES_AT_ONCE.get()).try_collect::<()>().await?;
     Ok(())
 }
 

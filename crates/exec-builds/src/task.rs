@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use catalog::{DescriptorId, IndexId, Snapshot, TableDescriptor, TableSpans};
@@ -116,8 +115,6 @@ impl<'c> Task<'c> {
         Ok(match &self.step.work {
             _ if !checks::has_default_formats(cx) => None,
             Work::Indexes(ids) => Converter::for_indexes(&source, ids),
-            // The other way checks that older nodes can read the new values.
-            Work::Rewrite { .. } if !cx.node.version.is_active(Version::RELEASE_0_4) => None,
             Work::Rewrite { values, .. } => {
                 let written = cx.layout(&self.written)?;
                 Converter::for_rewrite(

@@ -11,15 +11,6 @@ use exec_state::api::Severity;
 use super::Ddl;
 
 impl Ddl<'_> {
-    /// Whether privileges and passwords can be stored. During an upgrade from the first release they cannot. An
-    /// insecure node then accepts such statements without an effect, as that release does.
-    pub(super) fn stores_access(&self) -> Result<bool> {
-        if self.rights().enforced {
-            self.node.require_version(Version::SECURITY, "a change of privileges")?;
-        }
-        Ok(self.node.version.is_active(Version::SECURITY))
-    }
-
     /// A mistake that the first release accepted. It is an error where privileges are checked, and else a warning.
     pub(super) fn tolerate(&self, error: Error) -> Result<()> {
         if self.rights().enforced {
@@ -37,7 +28,7 @@ impl Ddl<'_> {
     /// Writes what has been set for an object.
     pub(super) fn put_access(&mut self, of: DescriptorId, mut access: Access) -> Result<()> {
         access.columns.retain(|(_, acl)| !acl.0.is_empty());
-        if access == self.access(of) || !self.stores_access()? {
+        if access == self.access(of) {
             return Ok(());
         }
         match access == Access::default() {

@@ -497,7 +497,7 @@ impl Ddl<'_> {
                 self.add_table_constraint(&mut new, spec).await?;
                 let name = new.checks.last().map(|check| check.name.clone()).unwrap_or_default();
                 if let Some(check) = new.checks.last_mut() {
-                    check.not_valid = self.is_marked_not_valid(spec);
+                    check.not_valid = spec.not_valid;
                 }
                 if !spec.not_valid {
                     // An earlier action of this statement may have moved the columns since it was bound.
@@ -511,7 +511,7 @@ impl Ddl<'_> {
             ConstraintKind::ForeignKey { .. } => {
                 self.add_table_constraint(&mut new, spec).await?;
                 if let Some(key) = new.foreign_keys.last_mut() {
-                    key.not_valid = self.is_marked_not_valid(spec);
+                    key.not_valid = spec.not_valid;
                 }
                 let target = new.foreign_keys.last().map(|key| key.target);
                 let table = self.put_table(new)?;

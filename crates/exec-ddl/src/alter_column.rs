@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::volatility::Volatility;
@@ -66,9 +65,6 @@ impl Ddl<'_> {
         name: &str,
         text: Option<&str>,
     ) -> Result<()> {
-        if old.query().is_some() {
-            self.node.require_version(Version::RELEASE_0_3, "a default for the column of a view")?;
-        }
         self.change_column(old, name, |column| {
             column.default = text.map(str::to_owned);
             Ok(())
@@ -135,15 +131,12 @@ impl Ddl<'_> {
         new.columns[at].ty = ty;
         let catalog = self.state.session.catalog.clone();
         check_expressions(&new, at, &catalog)?;
-        // The new type may need other casts. Version 0.4.0 keeps the texts, and a job that goes on at a node of another
-        // release must get the same descriptor there.
-        if self.node.version.is_active(Version::RELEASE_0_5) {
-            let (retyped, kept) = (new.clone(), self.texts_of_inherited_job(old.id)?);
-            let is_chosen = |text: &str, expr: &Expr| {
-                expr.columns().contains(&(at as u32)) && kept.iter().all(|it| it != text)
-            };
-            print_expressions(&mut new, &retyped, &is_chosen, &catalog)?;
-        }
+        // The new type may need other casts.
+        let (retyped, kept) = (new.clone(), self.texts_of_inherited_job(old.id)?);
+        let is_chosen = |text: &str, expr: &Expr| {
+            expr.columns().contains(&(at as u32)) && kept.iter().all(|it| it != text)
+        };
+        print_expressions(&mut new, &retyped, &is_chosen, &catalog)?;
         retype_index_keys(&mut new, &catalog)?;
         check_exclusion_operators(&new, column, ty.ty)?;
         for (at, index) in old.indexes.iter().enumerate() {

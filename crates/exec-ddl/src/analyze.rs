@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -86,9 +85,6 @@ impl Ddl<'_> {
             };
             let mut statistics = analyzer.statistics(&mut cx.tx, &table, &layout.primary).await?;
             statistics.taken = self.node.env.clock().wall();
-            if !self.node.version.is_active(Version::PLACEMENT) {
-                (statistics.taken, statistics.distributions) = Default::default();
-            }
             self.node.note_analysis(&table, Analysis::Statement, statistics.rows, counted);
             self.tx.put_statistics(table.id, statistics)?;
         }

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::*;
 use datum::collation::{Collation, DEFAULT_OID, Definition};
 use datum::error::sqlstate;
@@ -31,10 +30,6 @@ enum Dependent {
 
 impl Ddl<'_> {
     pub(super) async fn create_collation(&mut self, create: &CreateCollation) -> Result<()> {
-        self.node.require_version(Version::RELEASE_0_3, "CREATE COLLATION")?;
-        if create.definition.builtin_locale().is_some() {
-            self.node.require_version(Version::RELEASE_0_4, "the collation provider builtin")?;
-        }
         let (schema, name) = (self.schema_for(&create.name).await?, &create.name.name);
         self.check_collation_schema(schema)?;
         if self.catalog().collation(schema, name).is_some() {
@@ -260,14 +255,13 @@ impl Ddl<'_> {
             is_deterministic: true,
         };
         let builtin = option("builtin_locale").or(option("locale"));
-        let builtin = builtin.filter(|_| is_built_in && self.node.version.is_active(Version::RELEASE_0_4));
+        let builtin = builtin.filter(|_| is_built_in);
         let definition = builtin.and_then(|locale| Definition::builtin(&locale)).unwrap_or(definition);
         let is_plain = |locale: &String| matches!(locale.as_str(), "C" | "POSIX");
         if definition.is_bytewise() && is_plain(&definition.collate) && is_plain(&definition.ctype) {
             return None;
         }
-        let allowed = self.node.require_version(Version::RELEASE_0_3, "the locale of a database");
-        match allowed.and_then(|()| Collation::new(DEFAULT_OID, &definition)) {
+        match Collation::new(DEFAULT_OID, &definition) {
             Ok(collation) => Some(collation),
             Err(_) if definition.is_bytewise() => None,
             Err(error) => {

@@ -1,6 +1,5 @@
 //! The option `commutative` of a column, and what a table with such a counter must not have.
 
-use base::version::Version;
 use catalog::{COMMUTATIVE, ColumnDescriptor, Generated, IndexDescriptor, TableDescriptor, layout};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
@@ -14,7 +13,6 @@ impl Ddl<'_> {
         if old.columns[ordinal(old, name)?].commutative == is_on {
             return Ok(());
         }
-        self.node.require_version(Version::RELEASE_0_3, "a commutative column")?;
         self.change_column(old, name, |column| {
             column.commutative = is_on;
             Ok(())

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base::version::Version;
-use catalog::{CheckKind, ColumnId, ForeignKeyDescriptor, Generated, TableDescriptor};
+use catalog::{ColumnId, ForeignKeyDescriptor, Generated, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_builds::checks::ForeignKeyCheck;
@@ -17,27 +17,6 @@ use super::alter::undefined_constraint;
 use super::rewrite::TableScan;
 
 impl Ddl<'_> {
-    /// Whether a constraint that is added to a table gets the mark NOT VALID. The first release accepts the clause, but
-    /// cannot read the mark. So it is not stored during an upgrade.
-    pub(super) fn is_marked_not_valid(&self, spec: &ConstraintSpec) -> bool {
-        spec.not_valid && self.node.version.is_active(Version::PLACEMENT)
-    }
-
-    /// Returns 55000 for a constraint that nodes of version 0.3.0 do not know.
-    pub(super) fn check_constraint_version(&self, table: &TableDescriptor) -> Result<()> {
-        let is_new = table.checks.iter().any(|check| check.kind == CheckKind::NotEnforced)
-            || table.foreign_keys.iter().any(|key| key.not_enforced || key.period)
-            || table
-                .indexes
-                .iter()
-                .any(|it| it.rules.without_overlaps || it.is_exclusion() && table.is_partitioned());
-        if is_new {
-            self.node.require_version(Version::RELEASE_0_4, "this kind of constraint")
-        } else {
-            Ok(())
-        }
-    }
-
     /// Adds the index of a key WITHOUT OVERLAPS. Like a deferrable primary key, it is not the order of the rows.
     pub(super) async fn add_temporal_key(
         &mut self,

@@ -29,8 +29,7 @@ impl Ddl<'_> {
         }
         self.create_ttl(&mut table, &create.options)?;
         self.check_generated_columns(&table)?;
-        let ignores_padding = self.node.version.is_active(base::version::Version::RELEASE_0_5);
-        super::inheritance::describe_new(&mut table, &create.inheritance, ignores_padding);
+        super::inheritance::describe_new(&mut table, &create.inheritance);
         let is_storage_order =
             |c: &&ConstraintSpec| matches!(c.kind, ConstraintKind::PrimaryKey { .. }) && !c.deferrable;
         let keyed = create.constraints.iter().find(is_storage_order);
@@ -167,9 +166,6 @@ impl Ddl<'_> {
                 nullable = false;
             }
             GeneratedSpec::Stored(expr) => generated = Generated::Stored { expr: expr.text.clone() },
-        }
-        if spec.is_virtual {
-            self.node.require_version(base::version::Version::RELEASE_0_4, "a virtual column")?;
         }
         let column = ColumnDescriptor {
             id,
@@ -666,7 +662,7 @@ impl Ddl<'_> {
             counter: id,
             is_ordered: false,
         };
-        let sequence = super::sequence::apply_sequence_options(self.node, fresh, options, true)?;
+        let sequence = super::sequence::apply_sequence_options(fresh, options, true)?;
         if let Some(Some(first)) = options.restart {
             super::sequence::require_within_bounds(&sequence, first)?;
             self.begin_sequence_at(id, first).await?;

@@ -1,14 +1,10 @@
 //! The options that CREATE DATABASE and ALTER DATABASE share: IS_TEMPLATE, ALLOW_CONNECTIONS and CONNECTION LIMIT.
-//!
-//! Earlier releases accept them without storing them. So below its cluster version, an option is no error.
 
 use std::sync::Arc;
 
-use base::version::Version;
-use catalog::{Descriptor, LoginRules};
+use catalog::Descriptor;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Severity;
 
 use super::Ddl;
 use super::table_options::invalid;
@@ -25,14 +21,6 @@ impl Ddl<'_> {
                 "connection_limit" => new.logins.limit = limit(value)?,
                 _ => {}
             }
-        }
-        if !self.node.version.is_active(Version::RELEASE_0_4) {
-            new.is_template = old.is_template;
-        }
-        if new.logins != LoginRules::default() && !self.node.version.is_active(Version::RELEASE_0_5) {
-            let message = "ALLOW_CONNECTIONS and CONNECTION LIMIT of a database are ignored until the upgrade is finished";
-            self.shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
-            new.logins = old.logins;
         }
         if new.logins.is_closed && !old.logins.is_closed && old.id == self.database() {
             return Err(invalid("cannot disallow connections for current database".to_owned()));

@@ -189,7 +189,6 @@ impl Ddl<'_> {
         version: Option<&str>,
     ) -> Result<()> {
         check_version(extension, version)?;
-        self.node.require_version(extension.since, "this extension")?;
         let (name, schema, rights) = (extension.name, self.schema_for_extension(schema)?, self.rights());
         let is_allowed = extension.is_trusted && rights.require(self.database(), Privileges::CREATE).is_ok();
         if !is_allowed && !rights.user.unrestricted {

@@ -38,7 +38,7 @@ fn wanted(name: &str, valid: Privileges, noun: &str) -> Result<PrivilegeRequest>
         return Ok(PrivilegeRequest { privileges: valid, all: true });
     }
     if name == "rule" || name == "maintain" && !valid.has(Privileges::MAINTAIN) {
-        // PostgreSQL 15 still accepts the first. The second is not stored below cluster version 7.
+        // PostgreSQL 15 still accepts the first.
         return Ok(PrivilegeRequest { privileges: Privileges::NONE, all: false });
     }
     let unknown = || Error::new(sqlstate::SYNTAX_ERROR, format!("unrecognized privilege type \"{name}\""));
@@ -151,12 +151,8 @@ impl Editor<'_> {
 
 impl Ddl<'_> {
     /// The id of a role that gets something, or loses it.
-    pub(super) fn grantee(&self, name: &str, loses: bool) -> Result<DescriptorId> {
-        match name {
-            "public" => Ok(PUBLIC),
-            _ if loses => Ok(self.role(name)?.id),
-            _ => Ok(self.role_to_store(name)?.id),
-        }
+    pub(super) fn grantee(&self, name: &str) -> Result<DescriptorId> {
+        if name == "public" { Ok(PUBLIC) } else { Ok(self.role(name)?.id) }
     }
 
     /// GRANT, REVOKE, ALTER DEFAULT PRIVILEGES.
@@ -166,11 +162,7 @@ impl Ddl<'_> {
             return self.grant_roles(change);
         }
         let (rights, catalog) = (self.rights(), self.tx.catalog.clone());
-        let grantees = change
-            .grantees
-            .iter()
-            .map(|name| self.grantee(name, change.revoke))
-            .collect::<Result<Vec<_>>>()?;
+        let grantees = change.grantees.iter().map(|name| self.grantee(name)).collect::<Result<Vec<_>>>()?;
         if rights.enforced && change.granted_by.as_ref().is_some_and(|name| *name != rights.user.role.name) {
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "grantor must be current user"));
         }
@@ -251,9 +243,8 @@ impl Ddl<'_> {
     /// The privileges that a statement can name. GRANT ALL gives MAINTAIN only where the catalog shows it.
     fn privileges_of(&self, kind: ObjectKind, change: &GrantChange) -> Privileges {
         let grants_all = !change.revoke && change.privileges.iter().any(|(name, _)| name == "all");
-        let has_maintain = kind == ObjectKind::Table
-            && self.node.version.is_active(base::version::Version::RELEASE_0_4)
-            && (!grants_all || self.state.session.catalog.compatibility.is_18());
+        let has_maintain =
+            kind == ObjectKind::Table && (!grants_all || self.state.session.catalog.compatibility.is_18());
         if has_maintain { kind.privileges() | Privileges::MAINTAIN } else { kind.privileges() }
     }
 
@@ -391,7 +382,7 @@ impl Ddl<'_> {
         let schemas: Vec<_> =
             if schemas.is_empty() { vec![None] } else { schemas.iter().copied().map(Some).collect() };
         for role in if roles.is_empty() { &user[..] } else { roles } {
-            let role = self.role_to_store(role)?;
+            let role = self.role(role)?;
             if !rights.user.has_role(role.id) {
                 require_member(&rights, &role)?;
             }
@@ -422,11 +413,7 @@ impl Ddl<'_> {
         if next.acl == plain_defaults(next.kind, next.role, next.schema) {
             return if self.catalog().get(next.id).is_some() { self.tx.remove(next.id) } else { Ok(()) };
         }
-        if self.stores_access()? {
-            self.put(next.id, Descriptor::DefaultPrivileges(Arc::new(next)))
-        } else {
-            Ok(())
-        }
+        self.put(next.id, Descriptor::DefaultPrivileges(Arc::new(next)))
     }
 }
 

@@ -29,7 +29,7 @@ pub(super) fn shared_checks(table: &TableDescriptor) -> impl Iterator<Item = &Ch
 }
 
 /// Sets the partition key of a new table, and notes the columns that it inherits.
-pub(super) fn describe_new(table: &mut TableDescriptor, new: &NewInheritance, ignores_padding: bool) {
+pub(super) fn describe_new(table: &mut TableDescriptor, new: &NewInheritance) {
     let id = |name: &String| table.columns.iter().find(|column| column.name == *name).map(|column| column.id);
     let part = |part: &IndexKeySpecKind| match part {
         IndexKeySpecKind::Column(name) => id(name).map(IndexKeyKind::Column),
@@ -41,8 +41,7 @@ pub(super) fn describe_new(table: &mut TableDescriptor, new: &NewInheritance, ig
         parts: parts.iter().filter_map(part).collect(),
         unpadded: Vec::new(),
     });
-    if let Some(key) = key.as_mut().filter(|key| ignores_padding && key.strategy == PartitionStrategy::Range)
-    {
+    if let Some(key) = key.as_mut().filter(|key| key.strategy == PartitionStrategy::Range) {
         let types = (0..).zip(key.types(table));
         key.unpadded = types.filter(|(_, ty)| ty.ty == datum::Type::Bpchar).map(|(at, _)| at).collect();
     }

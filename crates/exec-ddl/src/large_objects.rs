@@ -1,6 +1,5 @@
 //! Owners, privileges and comments of large objects, and what happens to them with their roles and databases.
 
-use base::version::Version;
 use catalog::DescriptorId;
 use catalog::access::Acl;
 use datum::error::sqlstate;
@@ -25,8 +24,7 @@ impl Ddl<'_> {
     }
 
     pub(super) async fn has_large_objects(&mut self, database: DescriptorId) -> Result<bool> {
-        Ok(self.node.version.is_active(Version::RELEASE_0_3)
-            && !self.large_objects(database).is_empty().await?)
+        Ok(!self.large_objects(database).is_empty().await?)
     }
 
     /// For DROP DATABASE. Its idempotency keys lie in the same storage.
@@ -53,7 +51,7 @@ impl Ddl<'_> {
 
     /// ALTER LARGE OBJECT … OWNER TO.
     pub(super) async fn alter_large_object(&mut self, oid: u32, owner: &str) -> Result<()> {
-        let (owner, object) = (self.role_to_store(owner)?, self.owned_large_object(oid).await?);
+        let (owner, object) = (self.role(owner)?, self.owned_large_object(oid).await?);
         if owner.id != object.owner {
             require_member(&self.rights(), &owner)?;
         }
@@ -107,31 +105,20 @@ impl Ddl<'_> {
         self.own_large_objects().put(&Metadata { acl: Some(acl), ..object })
     }
 
-    async fn large_objects_of(
-        &mut self,
-        role: DescriptorId,
-        database: DescriptorId,
-    ) -> Result<Vec<Metadata>> {
-        match self.node.version.is_active(Version::RELEASE_0_3) {
-            true => self.large_objects(database).of_role(role).await,
-            false => Ok(Vec::new()),
-        }
-    }
-
     /// For REASSIGN OWNED.
     pub(super) async fn reassign_large_objects(
         &mut self,
         role: DescriptorId,
         to: DescriptorId,
     ) -> Result<()> {
-        let objects = self.large_objects_of(role, self.database()).await?;
+        let objects = self.own_large_objects().of_role(role).await?;
         let mut owned = objects.into_iter().filter(|object| object.owner == role);
         owned.try_for_each(|object| self.give_large_object(object, to))
     }
 
     /// For DROP OWNED.
     pub(super) async fn drop_large_objects(&mut self, role: DescriptorId) -> Result<()> {
-        for object in self.large_objects_of(role, self.database()).await? {
+        for object in self.own_large_objects().of_role(role).await? {
             if object.owner == role {
                 self.own_large_objects().unlink(&object).await?;
             } else {
@@ -161,7 +148,7 @@ impl Ddl<'_> {
         let databases: Vec<_> = catalog.databases().collect();
         for database in databases {
             let mut found = Vec::new();
-            for object in self.large_objects_of(role, database.id).await? {
+            for object in self.large_objects(database.id).of_role(role).await? {
                 if object.owner == role {
                     found.push(format!("owner of large object {}", object.oid));
                 } else if self.rights().enforced {

@@ -75,7 +75,6 @@ mod zones;
 use std::sync::Arc;
 
 use base::Span;
-use base::version::Version;
 use catalog::access::Rights;
 use catalog::*;
 use datum::error::sqlstate;
@@ -307,31 +306,17 @@ impl Ddl<'_> {
     /// Writes a table's next version.
     pub(crate) fn put_table(&mut self, mut table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
         self.settle_collations(&mut table)?;
-        self.settle_not_nulls(&mut table)?;
+        self.settle_not_nulls(&mut table);
         for ty in table.columns.iter().map(|column| column.ty.ty) {
             if catalog::user_type_id(ty.into()).is_some_and(|id| id.0 < catalog::FIRST_USER_ID) {
                 catalog::system_rows::require_same_version(ty, self.catalog().present_type(ty))?;
             }
         }
-        self.check_constraint_version(&table)?;
         inheritance::settle(&mut table)?;
         ttl::check_table(&table)?;
         self.check_counters(&table)?;
         self.check_locality(&table)?;
         self.check_sharding(&table)?;
-        if table.indexes.iter().any(|index| index.buckets.is_some()) {
-            self.node.require_version(Version::PLACEMENT, "USING HASH")?;
-        }
-        if !self.node.version.is_active(Version::PLACEMENT) {
-            // The first release accepts operator classes of B-trees and NO INHERIT, and stores neither.
-            let b_trees = table.indexes.iter_mut().filter(|index| index.method.name.is_empty());
-            b_trees.for_each(|index| index.method.classes.clear());
-            table.inheritance.private_checks.clear();
-        }
-        if !self.node.version.is_active(Version::RELEASE_0_4) {
-            // Older nodes would publish the table.
-            table.options.retain(|(name, _)| name != catalog::UNLOGGED);
-        }
         let before = self.owner_of(table.id);
         if self.catalog().table_by_id(table.id).is_some_and(|old| old.storage_id != table.storage_id) {
             self.shared.counters.begin_storage(table.storage_id, self.node.now());

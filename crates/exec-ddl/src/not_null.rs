@@ -1,7 +1,6 @@
 //! The names and options of NOT NULL constraints ([`catalog::NotNull`]).
 
-use base::version::Version;
-use catalog::{CheckKind, ColumnId, DescriptorId, TableDescriptor};
+use catalog::{ColumnId, DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use sql::statement::{ConstraintKind, ConstraintSpec};
@@ -108,18 +107,7 @@ impl Ddl<'_> {
     }
 
     /// Before a descriptor is written.
-    pub(super) fn settle_not_nulls(&self, table: &mut TableDescriptor) -> Result<()> {
-        if !self.node.version.is_active(Version::RELEASE_0_4) {
-            if table.not_nulls.iter().any(|it| it.no_inherit) {
-                self.node.require_version(Version::RELEASE_0_4, "NOT NULL with NO INHERIT")?;
-            }
-            // Version 0.3.0 accepts the names without storing them, and makes a CHECK of what is NOT VALID.
-            table.not_nulls.clear();
-            for check in table.checks.iter_mut().filter(|check| check.kind == CheckKind::NotNull) {
-                check.kind = CheckKind::Enforced;
-            }
-            return Ok(());
-        }
+    pub(super) fn settle_not_nulls(&self, table: &mut TableDescriptor) {
         replace_validated_checks(table);
         let required: Vec<ColumnId> =
             table.columns.iter().filter(|it| !it.nullable).map(|it| it.id).collect();
@@ -129,7 +117,6 @@ impl Ddl<'_> {
         {
             keep_names(old, table);
         }
-        Ok(())
     }
 }
 

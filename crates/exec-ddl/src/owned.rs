@@ -96,11 +96,8 @@ impl Ddl<'_> {
 
     /// REASSIGN OWNED.
     pub(super) async fn reassign_owned(&mut self, roles: &[String], new_owner: &str) -> Result<()> {
-        let (roles, owner, rights) = (
-            self.owners(roles, "reassign", "reassign ownership of")?,
-            self.role_to_store(new_owner)?,
-            self.rights(),
-        );
+        let (roles, owner, rights) =
+            (self.owners(roles, "reassign", "reassign ownership of")?, self.role(new_owner)?, self.rights());
         if !rights.user.has_role(owner.id) {
             return Err(denied("permission denied to reassign objects"));
         }

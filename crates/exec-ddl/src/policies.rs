@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use base::version::Version;
 use catalog::access::{PUBLIC, Policy, Privileges};
 use catalog::*;
 use datum::error::sqlstate;
@@ -33,7 +32,6 @@ fn cannot_rename(policy: &Policy) -> Error {
 impl Ddl<'_> {
     /// CREATE POLICY, ALTER POLICY, DROP POLICY.
     pub(super) async fn policy(&mut self, change: &PolicyChange) -> Result<()> {
-        self.node.require_version(Version::SECURITY, "row-level security")?;
         let (table, mut access, name) = (self.table(change.table)?, self.access(change.table), &change.name);
         let error = |code, name: &str, what| {
             Error::new(code, format!("policy \"{name}\" for table \"{}\" {what}", table.name))
@@ -63,8 +61,7 @@ impl Ddl<'_> {
             policy.name = name.clone();
         }
         if !change.roles.is_empty() {
-            policy.roles =
-                change.roles.iter().map(|name| self.grantee(name, false)).collect::<Result<_>>()?;
+            policy.roles = change.roles.iter().map(|name| self.grantee(name)).collect::<Result<_>>()?;
             if policy.roles.contains(&PUBLIC) {
                 policy.roles = vec![PUBLIC];
             }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::{
     ColumnId, Descriptor, DescriptorId, PublicationDescriptor, PublicationMember, PublishedActions,
     TableDescriptor,
@@ -50,7 +49,6 @@ impl Ddl<'_> {
     }
 
     async fn new_publication(&self, name: &str, all_tables: bool) -> Result<PublicationDescriptor> {
-        self.node.require_version(Version::RELEASE_0_3, "CREATE PUBLICATION")?;
         self.require_free_publication(name)?;
         Ok(PublicationDescriptor {
             id: self.next_id().await?,
@@ -124,9 +122,6 @@ impl Ddl<'_> {
         new.actions = options.actions.unwrap_or(new.actions);
         new.via_root = options.via_root.unwrap_or(new.via_root);
         new.sends_generated = options.sends_generated.unwrap_or(new.sends_generated);
-        if new.sends_generated {
-            self.node.require_version(base::version::Version::RELEASE_0_4, "publish_generated_columns")?;
-        }
         if options.via_root != Some(false) {
             return Ok(());
         }

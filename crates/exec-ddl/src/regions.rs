@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::regions::REGIONS_MAX;
@@ -35,7 +34,6 @@ impl Ddl<'_> {
         database: &DatabaseDescriptor,
         changes: &[RegionChange],
     ) -> Result<()> {
-        self.node.require_version(Version::RELEASE_0_4, "a database with regions")?;
         let old = database.regions.as_deref();
         let mut new = old.cloned();
         for change in changes {

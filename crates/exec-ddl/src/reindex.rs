@@ -9,7 +9,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::{DescriptorId, IndexDescriptor, RelationKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -117,7 +116,7 @@ impl Ddl<'_> {
         let is_primary = catalog::layout::is_primary_index(&old, index.id);
         let mut next = (*old).clone();
         for rebuilt in next.indexes.iter_mut().filter(|it| is_primary || it.oid == oid) {
-            self.renew(rebuilt, &old)?;
+            sql::renew_index(rebuilt, &old, &self.state.session.catalog)?;
         }
         if old.is_partitioned() {
             // It has no entries, but new partitions copy it.
@@ -137,14 +136,6 @@ impl Ddl<'_> {
         if statement.verbose {
             let message = format!("index \"{}\" was reindexed", index.name);
             self.shared.notice(Severity::Info, Error::new(sqlstate::SUCCESSFUL_COMPLETION, message));
-        }
-        Ok(())
-    }
-
-    /// Gives an index the meaning that CREATE INDEX would give it now.
-    fn renew(&self, index: &mut IndexDescriptor, table: &TableDescriptor) -> Result<()> {
-        if self.node.version.is_active(Version::RELEASE_0_3) {
-            sql::renew_index(index, table, &self.state.session.catalog)?;
         }
         Ok(())
     }

@@ -1,6 +1,5 @@
 //! ALTER TABLE … REPLICA IDENTITY.
 
-use base::version::Version;
 use catalog::{
     IndexDescriptor, IndexKeyKind, Relation, RelationKind, ReplicaIdentity, TableDescriptor, layout,
 };
@@ -18,12 +17,6 @@ impl Ddl<'_> {
         table: &TableDescriptor,
         choice: &IdentityChoice,
     ) -> Result<()> {
-        // Released versions accept the clause, and cannot read what it stores.
-        if !self.node.version.is_active(Version::RELEASE_0_3) {
-            let message = "REPLICA IDENTITY has no effect until the upgrade is finished";
-            self.shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
-            return Ok(());
-        }
         if table.kind != RelationKind::Table {
             let message =
                 format!("ALTER action REPLICA IDENTITY cannot be performed on relation \"{}\"", table.name);

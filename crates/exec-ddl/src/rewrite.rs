@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::streams::notes::TableEvent;
 use catalog::*;
 use datum::{Batch, ColumnType, Datum, Result};
@@ -45,7 +44,7 @@ impl TableScan {
 
     /// Only this node knows the earlier types of mistyped columns.
     pub fn can_send_program(table: &TableDescriptor, cx: &Cx<'_>) -> Result<bool> {
-        Ok(cx.node.version.is_active(Version::RELEASE_0_3) && EarlierTypes::new(table, cx)?.is_empty())
+        Ok(EarlierTypes::new(table, cx)?.is_empty())
     }
 
     /// If the options have a program, the batches are its output.

@@ -1,6 +1,5 @@
 //! CREATEROLE as PostgreSQL 16 has limited it: its holder manages only the roles on which it has ADMIN OPTION.
 
-use base::version::Version;
 use catalog::{Compatibility, DescriptorId, RoleDescriptor};
 use datum::Result;
 use exec_state::error::denied;
@@ -16,7 +15,7 @@ impl Ddl<'_> {
     /// Whether these rules bind the current user. Only the compatibility of the cluster or the node counts, because users
     /// can change that of their sessions, roles and databases.
     pub(super) fn has_limited_create_role(&self) -> bool {
-        if self.rights().user.unrestricted || !self.node.version.is_active(Version::RELEASE_0_4) {
+        if self.rights().user.unrestricted {
             return false;
         }
         let stored = self.catalog().settings_of(None, None).and_then(|all| {

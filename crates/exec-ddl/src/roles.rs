@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
@@ -61,29 +60,11 @@ impl Ddl<'_> {
             "session_user" => self.shared.session_user(),
             name => name.to_owned(),
         };
-        self.role_to_store(&name)?;
+        self.role(&name)?;
         Ok(name)
     }
 
-    /// A role that an object is going to name: as its owner, in its privileges or in a policy.
-    pub(super) fn role_to_store(&self, name: &str) -> Result<Arc<RoleDescriptor>> {
-        let role = self.role(name)?;
-        if system::ROLES_SINCE_16.contains(&role.id) {
-            // Version 0.3.0 does not know the role, and would dump its number.
-            self.node.require_version(Version::RELEASE_0_4, "this predefined role")?;
-        }
-        Ok(role)
-    }
-
-    fn put_role(&mut self, mut role: RoleDescriptor) -> Result<()> {
-        if !self.node.version.is_active(Version::RELEASE_0_4) {
-            // Version 0.3.0 accepts the options that change nothing.
-            role.memberships.retain(|it| !it.set || it.inherit != Some(role.inherit));
-        }
-        let is_new = |id: &DescriptorId| system::ROLES_SINCE_16.contains(id);
-        if !role.memberships.is_empty() || is_new(&role.id) || role.member_of.iter().any(is_new) {
-            self.node.require_version(Version::RELEASE_0_4, "this membership")?;
-        }
+    fn put_role(&mut self, role: RoleDescriptor) -> Result<()> {
         self.put(role.id, Descriptor::Role(Arc::new(role)))
     }
 
@@ -254,8 +235,6 @@ impl Ddl<'_> {
             );
         } else if is_md5_hash(password) {
             warn("MD5 passwords are not supported, clearing password");
-        } else if !self.stores_access()? {
-            warn("passwords are not stored until the upgrade of all nodes is finished");
         } else {
             let new =
                 || Verifier::new(password.as_bytes(), self.node.env.secret_rng().next_u128().to_be_bytes());
@@ -411,9 +390,6 @@ impl Ddl<'_> {
         if self.catalog().roles_of(group.id, DescriptorId(0), false).contains(&member.id) {
             return invalid(format!("role \"{}\" is a member of role \"{}\"", group.name, member.name));
         }
-        if options.admin.is_some() && !self.stores_access()? {
-            options.admin = None;
-        }
         if self.is_own_administration(&member, group.id)
             && with_membership(&member, group.id, CREATOR) == *member
         {
@@ -426,8 +402,7 @@ impl Ddl<'_> {
             self.notice(sqlstate::SUCCESSFUL_COMPLETION, message);
             return Ok(());
         }
-        // A node of the first release would show a stored predefined role as an ordinary one.
-        if is_predefined(&member) && !self.stores_access()? { Ok(()) } else { self.put_role(next) }
+        self.put_role(next)
     }
 
     fn remove_member(&mut self, member: &str, group: &str, options: MembershipOptions) -> Result<()> {

@@ -17,7 +17,6 @@ fn bad(message: impl Into<String>) -> Error {
 
 /// Applies options to a sequence. For a new sequence, missing options get their defaults.
 pub(super) fn apply_sequence_options(
-    node: &exec_state::Node,
     mut sequence: SequenceDescriptor,
     options: &SequenceOptions,
     new: bool,
@@ -98,9 +97,6 @@ pub(super) fn apply_sequence_options(
         }
         sequence.cache = cache;
     }
-    if options.order == Some(true) {
-        node.require_version(base::version::Version::RELEASE_0_5, "ORDER")?;
-    }
     sequence.is_ordered = options.order.unwrap_or(sequence.is_ordered);
     if sequence.is_ordered && sequence.cache > 1 {
         return Err(bad(format!("CACHE ({}) must be 1 for a sequence with ORDER", sequence.cache))
@@ -141,7 +137,7 @@ impl Ddl<'_> {
         sequence: &Arc<SequenceDescriptor>,
         options: &SequenceOptions,
     ) -> Result<()> {
-        let next = apply_sequence_options(self.node, (**sequence).clone(), options, false)?;
+        let next = apply_sequence_options((**sequence).clone(), options, false)?;
         if let Some(at) = options.restart {
             let last = at.unwrap_or(next.start);
             require_within_bounds(&next, last)?;
@@ -174,13 +170,10 @@ impl Ddl<'_> {
         if Box::pin(locker.lock_sequence_to_change(sequence.id)).await? {
             self.restarted.push(sequence.id);
         }
-        // During an upgrade, the nodes of the first release use the state under the id of the sequence.
-        if self.node.version.is_active(base::version::Version::PLACEMENT) {
-            self.discard(base::Span::point(catalog::keys::sequence(sequence.counter)));
-            sequence.counter = self.next_id_for(&format!("{next} {sequence:?}")).await?;
-        }
+        self.discard(base::Span::point(catalog::keys::sequence(sequence.counter)));
+        sequence.counter = self.next_id_for(&format!("{next} {sequence:?}")).await?;
         // A sequence without a state begins at its start.
-        if sequence.counter == sequence.id || next != sequence.start {
+        if next != sequence.start {
             self.begin_sequence_at(sequence.counter, next).await?;
         }
         self.put(sequence.id, Descriptor::Sequence(Arc::new(sequence)))

@@ -6,7 +6,6 @@
 
 use std::ops::RangeInclusive;
 
-use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Shards};
@@ -179,7 +178,6 @@ impl Ddl<'_> {
     }
 
     fn distribution_column(&self, table: &TableDescriptor, name: &str) -> Result<ColumnId> {
-        self.node.require_version(Version::RELEASE_0_4, "a distribution column")?;
         self.require_permanent_table(table, "a distribution column")?;
         Ok(table.columns[ordinal(table, name)?].id)
     }
@@ -218,8 +216,11 @@ impl Ddl<'_> {
         let shard_count = u16::try_from(FORCED_SHARDS.get()).ok().filter(|count| *count > 0)?;
         let key = table.indexes.first().filter(|index| index.primary)?;
         let column = *layout::key_columns(key).first()?;
-        (self.node.version.is_active(Version::RELEASE_0_4) && !self.is_temporary(table.schema))
-            .then_some(Sharding { column, group: Sharding::FORCED_GROUP, shard_count })
+        (!self.is_temporary(table.schema)).then_some(Sharding {
+            column,
+            group: Sharding::FORCED_GROUP,
+            shard_count,
+        })
     }
 }
 

@@ -2,14 +2,12 @@
 //!
 //! This only changes the table's descriptor. The schedule follows at the commit ([`exec_state::row_ttl`]).
 
-use base::version::Version;
 use catalog::backup::{Mention, Named, mentions};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
 use datum::volatility::Volatility;
 use datum::{ColumnType, Datum, Error, Result, Type};
-use exec_state::api::Severity;
 use exec_state::expressions::{default_value, rewritten};
 use jobs::Recurrence;
 use sql::deparse::quote_string;
@@ -24,12 +22,18 @@ type OptionChange<'a> = (&'a str, Option<&'a str>);
 
 const REMOVE_HINT: &str = "ALTER TABLE ... RESET (ttl) removes the TTL of a table.";
 
+/// The options of row TTL among these.
+fn ttl_changes<'a>(options: impl Iterator<Item = (&'a String, Option<&'a String>)>) -> Vec<OptionChange<'a>> {
+    let own = options.filter(|(name, _)| is_ttl_option(name));
+    own.map(|(name, value)| (name.as_str(), value.map(String::as_str))).collect()
+}
+
 impl Ddl<'_> {
     /// WITH (…) of a new table that has its columns, but no constraints yet. A dump declares the hidden column as an
     /// ordinary one, which then takes its place.
     pub(super) fn create_ttl(&self, table: &mut TableDescriptor, options: &[(String, String)]) -> Result<()> {
         table.options.retain(|(name, _)| !is_ttl_option(name));
-        let changes = self.ttl_changes(options.iter().map(|(name, value)| (name, Some(value))));
+        let changes = ttl_changes(options.iter().map(|(name, value)| (name, Some(value))));
         if changes.is_empty() {
             return Ok(());
         }
@@ -54,7 +58,7 @@ impl Ddl<'_> {
         options: &[(String, Option<String>)],
         cascade: bool,
     ) -> Result<()> {
-        let changes = self.ttl_changes(options.iter().map(|(name, value)| (name, value.as_ref())));
+        let changes = ttl_changes(options.iter().map(|(name, value)| (name, value.as_ref())));
         if changes.is_empty() {
             return Ok(());
         }
@@ -97,26 +101,6 @@ impl Ddl<'_> {
         self.report_cascade(&[format!("row TTL of table {name}")]);
         let reset = [("ttl".to_owned(), None)];
         Box::pin(self.alter_ttl(table.id, &reset, true)).await
-    }
-
-    /// The options of row TTL among these. Earlier releases accept and ignore them, and so does a cluster that may still
-    /// go back to one.
-    fn ttl_changes<'a>(
-        &self,
-        options: impl Iterator<Item = (&'a String, Option<&'a String>)>,
-    ) -> Vec<OptionChange<'a>> {
-        let own = options.filter(|(name, _)| is_ttl_option(name));
-        let changes: Vec<_> = own.map(|(name, value)| (name.as_str(), value.map(String::as_str))).collect();
-        if self.node.version.is_active(Version::RELEASE_0_3) {
-            return changes;
-        }
-        if changes.iter().any(|(_, value)| value.is_some()) {
-            let warning = Error::new(sqlstate::WARNING, "the options of row TTL are ignored")
-                .detail("Row TTL needs cluster version 6.")
-                .hint("Set them again after the upgrade.");
-            self.shared.notice(Severity::Warning, warning);
-        }
-        Vec::new()
     }
 
     /// The options of a table after these changes. A new expression is still as the user wrote it.

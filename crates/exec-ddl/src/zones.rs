@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::zone::ZoneConfig;
 use catalog::{Descriptor, DescriptorId, IndexDescriptor, TableDescriptor};
 use datum::error::sqlstate;
@@ -16,7 +15,6 @@ use super::Ddl;
 
 impl Ddl<'_> {
     pub(super) async fn configure_zone(&mut self, of: &ZoneOf, change: &ZoneChange) -> Result<()> {
-        self.node.require_version(Version::PLACEMENT, "CONFIGURE ZONE")?;
         let of = object(self.catalog(), of)?;
         let mut config = ZoneConfig::default();
         if let ZoneChange::Set(settings) = change {
@@ -38,9 +36,6 @@ impl Ddl<'_> {
                     "a zone's home cannot be set directly",
                 )
                 .hint("Use ALTER TABLE ... SET LOCALITY."));
-            }
-            if new.num_voters.is_some() || new.voter_constraints.is_some() {
-                self.node.require_version(Version::RELEASE_0_4, "a zone with non-voters")?;
             }
             self.node.check_localities(&new).await?;
         }

@@ -46,14 +46,6 @@ pub fn not_obtained_in(mut error: Error, relation: &str) -> Error {
     error
 }
 
-/// The same for the lock of a whole relation.
-pub fn relation_not_obtained(mut error: Error, relation: &str) -> Error {
-    if error.code() == code::LOCK_NOT_AVAILABLE && error.fields().message == NOT_OBTAINED {
-        error.fields_mut().message = format!("could not obtain lock on relation \"{relation}\"");
-    }
-    error
-}
-
 /// The client's connection broke: no client reads this error.
 pub fn client_gone(_: crate::api::ClientGone) -> Error {
     Error::new(code::CONNECTION_FAILURE, "connection to client lost")

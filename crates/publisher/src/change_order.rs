@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use base::TxnId;
 use base::backoff::Backoff;
-use base::version::Version;
 use catalog::{ChangeOrder, DescriptorId};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -30,11 +29,8 @@ pub(crate) struct PendingSwitch {
 }
 
 impl Service {
-    /// Returns once all later commits in the session's database note their order, or `None` if the cluster's version is too old.
-    pub(crate) async fn switch_order_on(&self, session: &SessionShared) -> Result<Option<ChangeOrder>> {
-        if !self.node.version.is_active(Version::RELEASE_0_4) {
-            return Ok(None);
-        }
+    /// Returns once all later commits in the session's database note their order.
+    pub(crate) async fn switch_order_on(&self, session: &SessionShared) -> Result<ChangeOrder> {
         let database = session.database;
         let limit = session.rare_settings().lock_timeout;
         loop {
@@ -45,7 +41,7 @@ impl Service {
                     self.changed.notify_one();
                     self.outwait_writers(database, session.pid, limit).await?;
                 }
-                ChangeOrder::Statements(_) => return Ok(Some(order)),
+                ChangeOrder::Statements(_) => return Ok(order),
             }
             self.advance_order(database, order).await?;
         }
@@ -71,9 +67,6 @@ impl Service {
         pending: &mut BTreeMap<DescriptorId, PendingSwitch>,
     ) -> Result<()> {
         let mut earlier = std::mem::take(pending);
-        if !self.node.version.is_active(Version::RELEASE_0_4) {
-            return Ok(());
-        }
         let mut catalog = self.node.catalog.latest();
         if catalog.version == 0 {
             catalog = self.node.newest_catalog().await?;

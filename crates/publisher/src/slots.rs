@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::version::Version;
 use catalog::{DatabaseDescriptor, DescriptorId};
 use change_streams::Lsn;
 use datum::error::sqlstate;
@@ -29,7 +28,6 @@ pub(crate) async fn create(
     plugin: &str,
     is_temporary: bool,
 ) -> Result<Slot> {
-    service.node.require_version(Version::RELEASE_0_3, "logical replication")?;
     check_name(name)?;
     plugins::check_name(plugin)?;
     if caller.has_written {
@@ -42,7 +40,7 @@ pub(crate) async fn create(
         let slot = Slot { is_temporary, ..begin(service, caller, name, plugin).await? };
         insert(service, caller, &slot).await?;
         // SO4: until the slot was stored, the drop of the last other one could switch the order off.
-        if order.is_none() || order == Some(service.node.change_order(database).await?) {
+        if order == service.node.change_order(database).await? {
             return Ok(slot);
         }
         Box::pin(remove(service, caller, name, false)).await?;

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::backoff::Backoff;
-use base::version::Version;
 use base::{Span, Timestamp};
 use catalog::{DescriptorId, Snapshot, keys};
 use datum::Result;
@@ -57,15 +56,13 @@ impl Service {
     /// All records as they are stored.
     pub(crate) async fn stored(&self) -> Result<Vec<Slot>> {
         let mut slots: Vec<Slot> = Vec::new();
-        if self.node.version.is_active(Version::RELEASE_0_3) {
-            let options = TxnOptions { read_only: true, ..TxnOptions::default() };
-            let reading = self.node.coordinator.run(options, |txn| {
-                let all = Span::prefix(keys::replication_slot(""));
-                Box::pin(async move { txn.scan_all(all, ScanOptions::default()).await })
-            });
-            for (_, record) in reading.await.map_err(to_sql)? {
-                slots.push(jobs::decode(&record)?);
-            }
+        let options = TxnOptions { read_only: true, ..TxnOptions::default() };
+        let reading = self.node.coordinator.run(options, |txn| {
+            let all = Span::prefix(keys::replication_slot(""));
+            Box::pin(async move { txn.scan_all(all, ScanOptions::default()).await })
+        });
+        for (_, record) in reading.await.map_err(to_sql)? {
+            slots.push(jobs::decode(&record)?);
         }
         Ok(slots)
     }

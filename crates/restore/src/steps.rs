@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Span;
-use base::version::Version;
 use catalog::{Descriptor, FIRST_USER_ID, ObjectName, Reservation, Snapshot, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -92,7 +91,6 @@ async fn retried<T, F: Future<Output = Result<T>>>(node: &Node, step: impl Fn() 
 }
 
 async fn begin(node: &Arc<Node>) -> Result<Tx> {
-    node.require_version(Version::RELEASE_0_3, "RESTORE")?;
     let memory = node.memory.child("restore", node.config.session_bytes_max);
     let mut tx = Tx::begin(&node.catalog, &memory, None, ReadsAt::Now).await?;
     tx.load_temporary_tables().await?;

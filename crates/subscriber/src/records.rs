@@ -43,7 +43,7 @@ pub(crate) struct Subscription {
     pub newer: NewerOptions,
 }
 
-/// The options of PostgreSQL 16 and later. Other values than the defaults need cluster version 7.
+/// The options of PostgreSQL 16 and later.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NewerOptions {
     /// `origin = none`
@@ -53,7 +53,7 @@ pub(crate) struct NewerOptions {
 }
 
 impl Subscription {
-    /// The newer options follow the other fields only if one of them is set, so older nodes read all other records.
+    /// The newer options follow the other fields only if one of them is set. Records of 0.3.0 lack them.
     pub fn encode(&self) -> Bytes {
         if self.newer == NewerOptions::default() { encode(self) } else { encode(&(self, self.newer)) }
     }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use base::NodeId;
-use base::version::Version;
 use catalog::{DescriptorId, Snapshot};
 use exec::Node;
 use jobs::JobId;
@@ -66,9 +65,6 @@ impl State {
 /// The subscriptions of all databases, by id. It reads their records.
 pub fn list(node: &Node) -> BoxFuture<'_, datum::Result<Vec<Summary>>> {
     Box::pin(async move {
-        if !node.version.is_active(Version::RELEASE_0_3) {
-            return Ok(Vec::new());
-        }
         let catalog = present_catalog(node).await.map_err(jobs::Error::into_sql)?;
         let context = (node, catalog);
         let all = node

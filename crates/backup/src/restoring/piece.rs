@@ -21,7 +21,7 @@ base::threshold! {
 }
 
 base::threshold! {
-    /// The rows that a restore rewrites in one step. Below cluster version 7 they are one commit.
+    /// The rows that a restore rewrites in one step.
     BATCH_BYTES: usize = 1 << 20, Bytes "backup.restore_batch_bytes", drawn 512..=(16 << 10);
 }
 

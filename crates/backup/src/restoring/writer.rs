@@ -7,10 +7,10 @@ use txn::{ExistingKeys, LoadError, LoadOptions, LoadSplits, Loader};
 
 use crate::Service;
 
-/// Writes sorted blocks, or transactions while older nodes may run.
+/// Writes sorted blocks.
 pub(super) struct Writer<'a> {
     run: &'a PieceRun,
-    loader: Option<Loader>,
+    loader: Loader,
 }
 
 impl<'a> Writer<'a> {
@@ -24,15 +24,12 @@ impl<'a> Writer<'a> {
             shard_around: Some(catalog::Place::shard_around),
             splits: Some(LoadSplits { ranges: node.ranges.clone(), range_bytes }),
         };
-        Writer {
-            run,
-            loader: node.coordinator.can_load().then(|| node.coordinator.loader(options).for_restore()),
-        }
+        Writer { run, loader: node.coordinator.loader(options).for_restore() }
     }
 
     /// With `ends_storage`, the keys of other tables may lie between these rows and the next ones.
     pub(super) async fn write(&mut self, rows: &[(Key, Bytes)], ends_storage: bool) -> Result<()> {
-        let Some(loader) = &mut self.loader else { return self.run.write(rows).await };
+        let loader = &mut self.loader;
         let adding = async {
             for (key, value) in rows {
                 loader.add(key.as_bytes(), value).await?;
@@ -45,8 +42,7 @@ impl<'a> Writer<'a> {
 
     /// Waits until all rows so far are durable.
     pub(super) async fn flush(&mut self) -> Result<()> {
-        let Some(loader) = &mut self.loader else { return Ok(()) };
-        let flushed = loader.flush().await.map(drop);
+        let flushed = self.loader.flush().await.map(drop);
         self.conclude(flushed).await
     }
 

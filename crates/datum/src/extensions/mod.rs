@@ -9,8 +9,6 @@ pub mod hstore;
 pub mod ltree;
 pub mod vector;
 
-use base::version::Version;
-
 use crate::builtin::Builtin;
 use crate::types::Type;
 
@@ -29,23 +27,13 @@ pub struct Extension {
     pub first_oid: u32,
     /// The size of its block.
     pub oids: u32,
-    /// The cluster version from which it can be created.
-    pub since: Version,
 }
 
 const FIRST_OID: u32 = 14_000;
 const BLOCK: u32 = 100;
 
 const fn trusted(block: u32, name: &'static str, version: &'static str, comment: &'static str) -> Extension {
-    Extension {
-        name,
-        version,
-        is_trusted: true,
-        comment,
-        first_oid: FIRST_OID + block * BLOCK,
-        oids: BLOCK,
-        since: Version::INITIAL,
-    }
+    Extension { name, version, is_trusted: true, comment, first_oid: FIRST_OID + block * BLOCK, oids: BLOCK }
 }
 
 /// The extension that each database has from its creation.
@@ -54,14 +42,12 @@ pub const PLPGSQL: Extension = trusted(8, "plpgsql", "1.0", "PL/pgSQL procedural
 /// pgvector. Its members need two blocks.
 pub const VECTOR: Extension = Extension {
     oids: 2 * BLOCK,
-    since: Version::RELEASE_0_4,
     ..trusted(10, "vector", "0.8.1", "vector data type and ivfflat and hnsw access methods")
 };
 
 /// ltree. Its members need two blocks.
 pub const LTREE: Extension = Extension {
     oids: 2 * BLOCK,
-    since: Version::RELEASE_0_5,
     ..trusted(13, "ltree", "1.3", "data type for hierarchical tree-like structures")
 };
 
@@ -91,7 +77,7 @@ pub static EXTENSIONS: &[Extension] = &[
     PLPGSQL,
     Extension { is_trusted: false, ..trusted(9, "pg_stat_statements", "1.10", "track planning and execution statistics of all SQL statements executed") },
     VECTOR,
-    Extension { since: Version::RELEASE_0_4, ..trusted(12, "fuzzystrmatch", "1.2", "determine similarities and distance between strings") },
+    trusted(12, "fuzzystrmatch", "1.2", "determine similarities and distance between strings"),
     LTREE,
 ];
 

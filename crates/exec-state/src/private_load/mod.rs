@@ -85,7 +85,7 @@ impl PrivateLoad {
         tx: &'a mut Tx,
     ) -> BoxFuture<'a, Result<Option<PrivateLoad>>> {
         Box::pin(async move {
-            if !node.coordinator.can_load() || tx.writes.deferred_updates > 0 || shared.builds.is_used() {
+            if tx.writes.deferred_updates > 0 || shared.builds.is_used() {
                 return Ok(None);
             }
             let _progress = tx.last_copy.take().map(|status| CopyProgress::show(node, *status));

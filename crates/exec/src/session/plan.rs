@@ -183,7 +183,7 @@ impl Session {
             let planning = || -> Result<_> {
                 PlanInputs::note_session(&session);
                 let binding = self.bind_in((&session.catalog, true), &session, parsed, hints, variables)?;
-                let (statement, bound) = self.check_binding(binding, &session, versions)?;
+                let (statement, bound) = self.check_binding(binding, &session, versions);
                 // Foreign keys lead them to tables that the binder has not read.
                 if let Statement::Query(query) = &statement {
                     let owner = self.shared.table_locks.owner();
@@ -217,7 +217,7 @@ impl Session {
         if let (Statement::Explain(explain), Some(began)) = (&mut binding.statement, began) {
             self.complete_explain(explain, self.node.env.clock().monotonic().saturating_sub(began));
         }
-        let (statement, bound) = self.check_binding(binding, &session, versions)?;
+        let (statement, bound) = self.check_binding(binding, &session, versions);
         self.describe(statement, kind, bound).await
     }
 
@@ -227,7 +227,7 @@ impl Session {
         Binding { mut statement, uses, rights, bytes }: Binding,
         session: &StatementSession,
         versions: BoundVersions,
-    ) -> Result<(Statement, Bound)> {
+    ) -> (Statement, Bound) {
         self.node.counters.plans.inc();
         let denied = privileges::check(&statement, &uses, &rights);
         let denied =
@@ -239,7 +239,7 @@ impl Session {
             query.depends_on.extend(privileges::role_reads(&session.rights));
         }
         let (inferred_params, past) = (uses.inferred_params, uses.past);
-        Ok((statement, Bound { denied, past, objects, bytes, inferred_params, ..Bound::empty(versions) }))
+        (statement, Bound { denied, past, objects, bytes, inferred_params, ..Bound::empty(versions) })
     }
 
     fn bind_in(

@@ -266,10 +266,6 @@ impl Session {
         let Some(query) = own.query.as_ref().filter(fits) else {
             return Ok(None);
         };
-        // Below this version, binding can send a warning, which the client would get twice.
-        if !self.node.version.is_active(base::version::Version::RELEASE_0_3) {
-            return Ok(None);
-        }
         let Some(parsed) = sql::parse(&template.text).ok().and_then(|mut all| all.pop()) else {
             return Ok(None);
         };

@@ -44,7 +44,7 @@ impl Statement<'_> {
             }
             A::Set => {
                 let options = Options::new(&change.options, &STORED)?;
-                options.store(self.node, &mut subscription)?;
+                options.store(&mut subscription)?;
                 if options.flag("failover")?.is_some() {
                     self.set_failover(&subscription, is_enabled).await?;
                 }

@@ -53,7 +53,7 @@ impl Statement<'_> {
             job: JobId(0),
             newer: NewerOptions::default(),
         };
-        options.store(self.node, &mut subscription)?;
+        options.store(&mut subscription)?;
         let steps = Steps::of(&options, subscription.slot.is_some())?;
         if steps.creates_slot {
             self.require_alone("CREATE SUBSCRIPTION ... WITH (create_slot = true)")?;

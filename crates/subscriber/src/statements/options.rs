@@ -1,10 +1,8 @@
 //! [`Options`]: the lists in parentheses.
 
-use base::version::Version;
 use catalog::streams::Lsn;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec::Node;
 
 use crate::records::{NewerOptions, Subscription};
 
@@ -68,7 +66,7 @@ impl<'a> Options<'a> {
     }
 
     /// Sets those of [`STORED`] that are given.
-    pub fn store(&self, node: &Node, subscription: &mut Subscription) -> Result<()> {
+    pub fn store(&self, subscription: &mut Subscription) -> Result<()> {
         if self.flag("two_phase")? == Some(true) {
             return Err(Error::unsupported("two_phase = true"));
         }
@@ -91,10 +89,10 @@ impl<'a> Options<'a> {
             is_parallel || self.flag("streaming")?.unwrap_or(subscription.is_streaming);
         subscription.disables_on_error =
             self.flag("disable_on_error")?.unwrap_or(subscription.disables_on_error);
-        self.store_newer(node, &mut subscription.newer)
+        self.store_newer(&mut subscription.newer)
     }
 
-    fn store_newer(&self, node: &Node, newer: &mut NewerOptions) -> Result<()> {
+    fn store_newer(&self, newer: &mut NewerOptions) -> Result<()> {
         if let Some(origin) = self.get("origin") {
             newer.skips_replicated = origin.eq_ignore_ascii_case("none");
             if !newer.skips_replicated && !origin.eq_ignore_ascii_case("any") {
@@ -106,9 +104,6 @@ impl<'a> Options<'a> {
         newer.runs_as_owner = self.flag("run_as_owner")?.unwrap_or(newer.runs_as_owner);
         // PostgreSQL ignores it if the owner is a superuser, which each owner is here.
         self.flag("password_required")?;
-        if *newer != NewerOptions::default() {
-            node.require_version(Version::RELEASE_0_4, "this option of a subscription")?;
-        }
         Ok(())
     }
 }

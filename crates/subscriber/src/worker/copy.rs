@@ -108,7 +108,7 @@ impl Worker<'_> {
         let progress = self.session.show_copy(id);
         let mut source = CopySource { remote, patience, progress, ahead: VecDeque::new(), has_ended: false };
         // One transaction cannot be repeated after a conflict, so the attempt after a failure takes small steps.
-        let may_load = self.node.coordinator.can_load() && self.progress.error.is_none();
+        let may_load = self.progress.error.is_none();
         if may_load && source.has_bytes(WHOLE_BYTES_MIN.get()).await? && self.is_loadable(id).await? {
             return self.copy_whole(source, snapshot, id, &relation).await;
         }

@@ -10,7 +10,6 @@
 
 use std::time::Duration;
 
-use base::version::Version;
 use catalog::{DescriptorId, TableDescriptor};
 use datum::Result;
 use exec_operators::SHORT_DRAIN;
@@ -113,7 +112,7 @@ impl Session {
         };
         let (tables, lost_in) = (&self.log.escalation.tables, storage_of(key));
         let Some(lost) = tables.iter().find(|counts| Some(counts.storage) == lost_in) else { return false };
-        if !self.situation().escalates(is_large(lost)) || !self.has_table_locks() {
+        if !self.situation().escalates(is_large(lost)) || self.shared.is_read_only() {
             return false;
         }
         let wanted: Vec<RowCounts> = tables
@@ -170,7 +169,7 @@ impl Session {
             locks.retain(|(table, _)| !session.shared.keeps_writers_out(*table));
             locks
         };
-        if !self.has_table_locks() || unlocked(self, |it| it.read >= LARGE_READ.get()).is_empty() {
+        if self.shared.is_read_only() || unlocked(self, |it| it.read >= LARGE_READ.get()).is_empty() {
             return Ok(());
         }
         // Any write to such a table would defeat the transaction, so the lock holds up no writer in vain.
@@ -198,7 +197,7 @@ impl Session {
             }
             _ => return Ok(()),
         };
-        if !self.has_table_locks() || !self.parts()?.0.txn().rules().validates_reads {
+        if self.shared.is_read_only() || !self.parts()?.0.txn().rules().validates_reads {
             return Ok(());
         }
         let mut locks = Vec::new();
@@ -250,10 +249,6 @@ impl Session {
             }
         }
         Ok(missing == 0)
-    }
-
-    fn has_table_locks(&self) -> bool {
-        self.node.version.is_active(Version::RELEASE_0_3) && !self.shared.is_read_only()
     }
 
     /// The locks for those of these tables that other sessions can see, in the order of their ids.

@@ -2,17 +2,13 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::access::Privileges;
 use catalog::names::quote;
-use catalog::{DescriptorId, RelationKind, TableDescriptor, keys};
+use catalog::{DescriptorId, RelationKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_operators::scan::LOCK_WAIT_MAX;
-use exec_state::error::{from_txn, relation_not_obtained};
-use exec_state::kv::Locking;
+use exec_state::error::from_txn;
 use exec_state::table_locks::{Fence, Mode, Wait, WeakLocks, with_descendants};
-use proto::{LockOptions, LockStrength, LockWait};
 use sql::Statement;
 use sql::plan::LockWaitPolicy;
 use sql::statement::TableLockMode;
@@ -117,37 +113,7 @@ impl Session {
             }
         } else {
             let locks: Vec<_> = relations.iter().map(|id| (*id, mode)).collect();
-            if locker.lock(&locks, wait, Fence::Explicit).await? {
-                return Ok(());
-            }
-        }
-        match self.node.version.is_active(Version::RELEASE_0_3) {
-            true => Ok(()),
-            false => self.lock_descriptors(relations, mode, wait).await,
-        }
-    }
-
-    /// LOCK TABLE beside nodes of earlier releases: it takes row locks on the descriptors, as they do. These keep out
-    /// only another LOCK TABLE.
-    async fn lock_descriptors(&mut self, relations: &[DescriptorId], mode: Mode, wait: Wait) -> Result<()> {
-        let strength = match mode {
-            Mode::AccessShare => return Ok(()),
-            Mode::RowShare | Mode::RowExclusive => LockStrength::KeyShare,
-            Mode::Share => LockStrength::Share,
-            Mode::ShareUpdateExclusive | Mode::ShareRowExclusive => LockStrength::NoKeyUpdate,
-            Mode::Exclusive | Mode::AccessExclusive => LockStrength::Update,
-        };
-        let timeout = self.shared.rare_settings().lock_timeout;
-        let wait = match wait {
-            Wait::NoWait => LockWait::NoWait,
-            _ => LockWait::Wait(timeout.unwrap_or(LOCK_WAIT_MAX)),
-        };
-        let (tx, _) = self.parts()?;
-        for id in relations {
-            let locked =
-                tx.lock(&[keys::descriptor(*id)], LockOptions::new(strength, wait), Locking::Plain).await;
-            let name = tx.catalog.table_by_id(*id).map_or("", |table| table.name.as_str());
-            locked.map_err(|error| relation_not_obtained(error, name))?;
+            locker.lock(&locks, wait, Fence::Explicit).await?;
         }
         Ok(())
     }

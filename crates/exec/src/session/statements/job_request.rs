@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use ::jobs::{Action, JobId, JobStatus, ScheduleId, ScheduleRef};
 use base::Timestamp;
-use base::version::Version;
 use catalog::DescriptorId;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
@@ -363,11 +362,7 @@ impl JobRequest {
     }
 
     fn url(&self) -> Result<Secret> {
-        let url = self.required(Argument::Url)?;
-        if external_storage::CloudLocation::has_scheme(&url) {
-            self.session.node.require_version(Version::RELEASE_0_4, "a URL of Google's or Azure's store")?;
-        }
-        Ok(Secret(url))
+        self.required(Argument::Url).map(Secret)
     }
 
     /// A driver can pass LATEST only as a string.

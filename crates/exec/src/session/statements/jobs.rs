@@ -7,7 +7,6 @@
 use std::sync::Arc;
 
 use ::jobs::{JobId, JobStatus, State};
-use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use exec_state::api::Severity;
@@ -183,11 +182,6 @@ impl Session {
             );
         if !is_public && !self.statement_session().rights.user.unrestricted {
             return Err(denied(format!("must be superuser to run {}", command.tag())));
-        }
-        if let JobCommand::SetClusterSetting(_) | JobCommand::AlterChangefeed(_) = command {
-            self.node.require_version(Version::RELEASE_0_4, command.tag())?;
-        } else if !shows_jobs {
-            self.node.require_version(Version::RELEASE_0_3, command.tag())?;
         }
         if self.shared.is_read_only()
             && !command.only_shows()

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use base::{Key, Span};
 use catalog::{Place, ShardGroup};
 use datum::error::sqlstate;
@@ -125,7 +124,6 @@ impl Session {
         of: &RangesOf,
         values: Option<&[Vec<Expr>]>,
     ) -> Result<Batch> {
-        self.node.require_version(Version::PLACEMENT, "UNSPLIT")?;
         let spans = match values {
             Some(values) => self.split_keys(of, values)?.into_iter().map(Span::point).collect(),
             None => spans_of(of),

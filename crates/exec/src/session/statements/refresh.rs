@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::access::Rights;
 use catalog::{RelationKind, SessionCatalog};
 use datum::volatility::Volatility;
@@ -66,7 +65,7 @@ impl Session {
     /// Whether a REFRESH reads its sources without validating them. READ COMMITTED does so by itself.
     pub(in crate::session) async fn refreshes_beside_writers(&mut self, refresh: &Refresh) -> Result<bool> {
         let is_wanted = refresh.concurrently && refresh.with_data && !refresh.query.writes;
-        if !is_wanted || !self.node.version.is_active(Version::RELEASE_0_3) {
+        if !is_wanted {
             return Ok(false);
         }
         let Some(tx) = &mut self.tx else { return Ok(false) };

@@ -1,6 +1,5 @@
 //! Passes the statements about subscriptions on.
 
-use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::subscriptions::Caller;
@@ -15,7 +14,6 @@ impl Session {
         change: &SubscriptionChange,
         prepared: &Prepared,
     ) -> Result<()> {
-        self.node.require_version(Version::RELEASE_0_3, change.tag())?;
         let subscriptions = self.node.subscriptions().ok_or_else(|| {
             let message = "subscriptions are not available while the node starts or stops";
             Error::new(sqlstate::CANNOT_CONNECT_NOW, message)
