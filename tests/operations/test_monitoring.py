@@ -1,7 +1,6 @@
 """Holds dashboards, alerts and docs/reference/metrics.md against the metrics of a running node."""
 
 import json
-import pathlib
 import re
 import runpy
 import shutil
@@ -101,14 +100,12 @@ def test_the_queries_of_dashboards_are_promql(tmp_path):
 
 @pytest.mark.long
 def test_names_follow_the_conventions_of_prometheus(page):
-    promtool("check", "metrics", stdin="".join(re.findall(r"^(?:# \w+ )?(?:holdfast|process)_.*\n", page, re.M)))
+    promtool("check", "metrics", stdin=page)
 
 
 @pytest.mark.long
-def test_the_series_of_the_first_release_stay_and_get_no_company(page):
-    lines = (line if line.startswith("#") else line.rpartition(" ")[0] for line in page.splitlines())
-    old = {line for line in lines if not re.match(r"# HELP |(# TYPE )?(holdfast|process)_", line)}
-    assert old == set((pathlib.Path(__file__).parent / "released_metrics.txt").read_text().splitlines())
+def test_each_series_has_a_prefix(page):
+    assert [line for line in page.splitlines() if not re.match(r"(# \w+ )?(holdfast|process)_", line)] == []
 
 
 @pytest.mark.long
@@ -268,7 +265,7 @@ def test_values_follow_what_happens(cluster):
     after = first.metrics()
     for name in ['range_requests_total{kind="read"}', 'range_requests_total{kind="write"}', "raft_log_sync_duration_seconds_sum", 'storage_syncs_total{engine="log"}']:
         assert after[f"holdfast_{name}"] > before[f"holdfast_{name}"], name
-    assert after["sql_statements_total"] == after["holdfast_sql_statements_total"] > before["sql_statements_total"]
+    assert after["holdfast_sql_statements_total"] > before["holdfast_sql_statements_total"]
     assert after["holdfast_storage_volume_size_bytes"] == shutil.disk_usage(first.directory).total > after["holdfast_storage_volume_free_bytes"] > 0
     assert abs(after["process_start_time_seconds"] - time.time()) < 600 and after["process_cpu_seconds_total"] > 0
     assert after["holdfast_rpc_sent_bytes_total"] == 0

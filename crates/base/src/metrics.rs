@@ -7,7 +7,6 @@
 //! bytes, `_total` for counters), and add a row to `docs/reference/metrics.md`.
 
 mod process;
-mod released;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -212,12 +211,7 @@ impl Registry {
                 Some(Metric::Gauge(_) | Metric::FloatGauge(_)) => "gauge",
                 _ => "histogram",
             };
-            let full_name = format!("holdfast_{name}");
-            family.render(&mut out, &full_name, kind, family.help, RENDERED_BUCKETS);
-            if let Some((old_name, kind)) = released::name_and_kind(name, kind) {
-                let help = format!("The old name of {full_name}.");
-                family.render(&mut out, old_name, kind, &help, released::BUCKETS);
-            }
+            family.render(&mut out, &format!("holdfast_{name}"), kind);
         }
         process::render(&mut out);
         out
@@ -225,30 +219,30 @@ impl Registry {
 }
 
 impl Family {
-    fn render(&self, out: &mut String, name: &str, kind: &str, help: &str, buckets: usize) {
-        let _ = writeln!(out, "# HELP {name} {help}\n# TYPE {name} {kind}");
+    fn render(&self, out: &mut String, name: &str, kind: &str) {
+        let _ = writeln!(out, "# HELP {name} {}\n# TYPE {name} {kind}", self.help);
         for (labels, metric) in &self.series {
             let braced = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
             match metric {
                 Metric::Counter(c) => drop(writeln!(out, "{name}{braced} {}", c.get())),
                 Metric::Gauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
                 Metric::FloatGauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
-                Metric::Histogram(h) => render_histogram(out, name, labels, h, buckets),
+                Metric::Histogram(h) => render_histogram(out, name, labels, h),
             }
         }
     }
 }
 
-fn render_histogram(out: &mut String, name: &str, labels: &str, h: &Histogram, buckets: usize) {
+fn render_histogram(out: &mut String, name: &str, labels: &str, h: &Histogram) {
     let sep = if labels.is_empty() { "" } else { "," };
     let mut seen = 0;
     let in_bucket = |i: usize| sum_of(h.0.iter().map(|cells| &cells.buckets[i]));
-    for i in 0..buckets {
+    for i in 0..RENDERED_BUCKETS {
         seen += in_bucket(i);
         let le = (1u64 << i) as f64 / 1e6;
         let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"{le}\"}} {seen}");
     }
-    let count = seen + (buckets..=BUCKETS).map(in_bucket).sum::<u64>();
+    let count = seen + (RENDERED_BUCKETS..=BUCKETS).map(in_bucket).sum::<u64>();
     let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"+Inf\"}} {count}");
     let braced = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
     let sum = sum_of(h.0.iter().map(|cells| &cells.sum_nanos)) as f64 / 1e9;
@@ -280,25 +274,6 @@ mod tests {
         assert!(text.contains("commit_seconds_bucket{le=\"0.000002\"} 0\n"), "{text}");
         assert!(text.contains("commit_seconds_bucket{le=\"0.000004\"} 1\n"), "{text}");
         assert!(text.contains("commit_seconds_count 1\n"), "{text}");
-    }
-
-    #[test]
-    fn only_metrics_of_the_first_release_have_a_second_name() {
-        let registry = Registry::default();
-        registry.counter("sql_errors_total", &[], "Errors.").inc();
-        registry.counter("storage_syncs_total", &[("engine", "log")], "Syncs.").raise_to(7);
-        registry.counter("sql_logins_total", &[], "Logins.").inc();
-        let text = registry.render();
-        let series: Vec<&str> =
-            text.lines().filter(|line| !line.starts_with('#') && !line.starts_with("process_")).collect();
-        let expected = [
-            "holdfast_sql_errors_total 1",
-            "sql_errors_total 1",
-            "holdfast_sql_logins_total 1",
-            "holdfast_storage_syncs_total{engine=\"log\"} 7",
-            "storage_syncs{engine=\"log\"} 7",
-        ];
-        assert_eq!(series, expected);
     }
 
     #[test]

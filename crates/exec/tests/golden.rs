@@ -202,7 +202,7 @@ fn timeless(line: &str) -> String {
 /// The number of retries so far.
 fn runs(world: &World) -> u64 {
     let metrics = world.node.metrics.render();
-    let line = metrics.lines().find(|line| line.starts_with("sql_retries_total")).unwrap();
+    let line = metrics.lines().find(|line| line.starts_with("holdfast_sql_retries_total")).unwrap();
     line.rsplit(' ').next().unwrap().parse().unwrap()
 }
 

@@ -56,7 +56,7 @@ async fn a_prepared_statement_is_planned_once() {
     client.session.parse("i", "INSERT INTO t VALUES ($1)", &[]).await.unwrap();
     let plans = || {
         let metrics = world.node.metrics.render();
-        let line = metrics.lines().find(|line| line.starts_with("sql_plans_total")).unwrap();
+        let line = metrics.lines().find(|line| line.starts_with("holdfast_sql_plans_total")).unwrap();
         line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()
     };
     let before = plans();
@@ -412,7 +412,7 @@ async fn a_change_of_one_row_counts_as_one_commit() {
     let commits = |path| {
         let metrics = world.node.metrics.render();
         let line =
-            metrics.lines().find(|line| line.starts_with(&format!("txn_commit_total{{path=\"{path}\"}}")));
+            metrics.lines().find(|line| line.starts_with(&format!("holdfast_txn_commit_total{{path=\"{path}\"}}")));
         line.and_then(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).unwrap()
     };
     let before = (commits("one_range"), commits("read_only"));

@@ -28,8 +28,4 @@ spec:
     - action: replace
       sourceLabels: [__meta_kubernetes_pod_name]
       targetLabel: instance
-    metricRelabelings:
-    - action: keep
-      sourceLabels: [__name__]
-      regex: (holdfast|process)_.*
 {{- end }}
