@@ -36,8 +36,7 @@ impl Locality {
         region_in(&self.0)
     }
 
-    /// The locality of a node, as its greeting has told it. The planner's summary comes seconds later. A node before
-    /// version 8 tells it only if it has a region.
+    /// The locality of a node, as its greeting has told it. The planner's summary comes seconds later.
     pub fn greeted(topology: &Topology, node: NodeId) -> Option<Locality> {
         topology.locality_of(node).map(Locality)
     }

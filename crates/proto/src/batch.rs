@@ -1,4 +1,4 @@
-//! Batches: many small reads at one snapshot, each with an answer of its own. Since cluster version 6.
+//! Batches: many small reads at one snapshot, each with an answer of its own.
 //!
 //! docs/internals/read-ahead.md says how transactions use them.
 

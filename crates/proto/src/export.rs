@@ -1,5 +1,5 @@
 //! The messages of an export: the versions that were committed between two timestamps. docs/internals/export.md has its
-//! invariants B1 to B4. Since cluster version 6.
+//! invariants B1 to B4.
 
 use base::{Key, Span, Timestamp, TxnId};
 use bytes::Bytes;
@@ -24,7 +24,7 @@ pub struct ExportRequest {
     pub bytes_max: u64,
 }
 
-/// Chooses the same indexes in each shard of a group. Since cluster version 7.
+/// Chooses the same indexes in each shard of a group.
 ///
 /// Its size does not depend on the number of shards. Each element is the eight bytes that follow the shard in a key: the
 /// ids of a storage and of an index. They ascend.

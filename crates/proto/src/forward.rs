@@ -1,5 +1,5 @@
 //! A forwarded commit: one call has the validations of a commit, and the commands that may follow only if all of them
-//! succeed (W1, W2 in docs/internals/round-trips.md). Since cluster version 6.
+//! succeed (W1, W2 in docs/internals/round-trips.md).
 
 use base::GroupId;
 use serde::{Deserialize, Serialize};

@@ -58,25 +58,25 @@ pub enum Request {
     ReadLease(ReadLeaseRequest),
     /// A step of a merge of two ranges.
     Merge(MergeRequest),
-    /// Frees the locks that a transaction took after a savepoint. Needs cluster version 6.
+    /// Frees the locks that a transaction took after a savepoint.
     UnlockNumbers(UnlockNumbersRequest),
-    /// Tells other transactions about an index entry that a scan must check. Needs cluster version 6.
+    /// Tells other transactions about an index entry that a scan must check.
     Announce(AnnounceRequest),
-    /// Locks the first free rows of a list. Since cluster version 6.
+    /// Locks the first free rows of a list.
     LockFree(LockFreeRequest),
-    /// A page of the versions that were committed between two timestamps. Since cluster version 6.
+    /// A page of the versions that were committed between two timestamps.
     Export(ExportRequest),
-    /// A commit that updates rows at their newest versions. Since cluster version 6.
+    /// A commit that updates rows at their newest versions.
     DeferredCommit(Box<DeferredCommitRequest>),
-    /// Many small reads in one range. Since cluster version 6.
+    /// Many small reads in one range.
     Batch(BatchRequest),
-    /// An export of some indexes in the shards of one group. Since cluster version 7.
+    /// An export of some indexes in the shards of one group.
     ExportShards(ExportRequest, ShardFilter),
-    /// Commits a block of sorted keys outside of a transaction. Since cluster version 7.
+    /// Commits a block of sorted keys outside of a transaction.
     Load(Box<LoadRequest>),
-    /// Gives the row locks of a transaction to its new id. Since cluster version 7.
+    /// Gives the row locks of a transaction to its new id.
     PassLocks(PassLocksRequest),
-    /// Gives some keys a Raft group of their own. The answer is that of a split. Since cluster version 8.
+    /// Gives some keys a Raft group of their own. The answer is that of a split.
     Leave(LeaveRequest),
 }
 
@@ -237,7 +237,7 @@ pub struct Validation {
     /// The snapshot of these reads.
     pub read_ts: Timestamp,
     /// If set, these conditions are checked in place of the spans. They lie within the spans, and `read_ts` is at or
-    /// below all their timestamps. Since cluster version 6, whose calls carry them beside the request.
+    /// below all their timestamps. Calls carry them beside the request.
     #[serde(skip)]
     pub guards: Option<Vec<Guard>>,
 }
@@ -495,7 +495,7 @@ pub enum Response {
 }
 
 impl Response {
-    /// The form in which the response keeps its statistics on the way to another node. Cluster version 6 allows it.
+    /// The form in which the response keeps its statistics on the way to another node.
     pub fn with_statistics(self) -> Response {
         match self {
             Response::Scan(found) => {
@@ -524,8 +524,7 @@ pub struct ScanResponse {
     pub rows: ScanRows,
     /// The rest of the span, if a limit was reached. The same request with this span continues the scan.
     pub resume: Option<Span>,
-    /// How many rows were read, also those that the program has dropped or aggregated. For statistics only: it is 0 in
-    /// a message of cluster version 5.
+    /// How many rows were read, also those that the program has dropped or aggregated. For statistics only.
     #[serde(skip)]
     pub examined: u64,
 }
@@ -547,7 +546,7 @@ pub struct UpdateResponse {
     pub row: Option<Batch>,
     /// The commit timestamp; `None` if nothing was written.
     pub commit_ts: Option<Timestamp>,
-    /// The key had a row before. For statistics only: it is false in a message of cluster version 5.
+    /// The key had a row before. For statistics only.
     #[serde(skip)]
     pub existed: bool,
 }

@@ -1,4 +1,4 @@
-//! The request and the log command that load a [`Block`] (docs/internals/ingestion.md). Since cluster version 7.
+//! The request and the log command that load a [`Block`] (docs/internals/ingestion.md).
 
 use base::{Key, Span, Timestamp, TxnId};
 use bytes::Bytes;

@@ -23,7 +23,7 @@ pub struct LockOptions {
 }
 
 impl LockOptions {
-    /// Options that all cluster versions know.
+    /// Options without a purpose and a number.
     pub fn new(strength: LockStrength, wait: LockWait) -> LockOptions {
         LockOptions { strength, wait, purpose: LockPurpose::Unstated, number: 0 }
     }
@@ -34,7 +34,7 @@ impl LockOptions {
     }
 }
 
-/// Why a lock is taken. All but the first need cluster version 6.
+/// Why a lock is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LockPurpose {
     /// Like `Change`, from a sender that may not know [`crate::KvError::Waited`].

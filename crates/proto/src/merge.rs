@@ -14,7 +14,7 @@ pub struct Merge {
     pub right: RangeDescriptor,
     /// Tells two attempts for the same ranges apart.
     pub begun: Timestamp,
-    /// The ranges of `right` become guests of `left`, wherever their keys lie. Since cluster version 8. Messages do not
+    /// The ranges of `right` become guests of `left`, wherever their keys lie. Messages do not
     /// carry it: only one call between nodes depends on it, and that has a variant for joins.
     #[serde(skip)]
     pub is_join: bool,

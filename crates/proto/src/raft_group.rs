@@ -21,7 +21,7 @@ pub struct GroupedRange {
     pub span: Span,
 }
 
-/// The ranges of a Raft group that has several. Since cluster version 8.
+/// The ranges of a Raft group that has several.
 #[derive(Debug, PartialEq, Eq)]
 pub struct RaftGroup {
     /// In key order.

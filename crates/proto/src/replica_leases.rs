@@ -1,5 +1,5 @@
 //! The messages of replica leases, under which a follower in another region serves reads of the present.
-//! docs/internals/replica-leases.md has the protocol. All of this needs cluster version 7.
+//! docs/internals/replica-leases.md has the protocol.
 
 use base::{GroupId, Key, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,5 @@
 //! The messages of a roll call, by which an export learns which ranges it need not ask. docs/internals/export.md has
-//! the invariants NW1 to NW4. Since cluster version 7.
+//! the invariants NW1 to NW4.
 
 use base::{GroupId, NodeId, Span, Timestamp};
 use serde::{Deserialize, Serialize};

@@ -54,7 +54,7 @@ pub trait KvSender: Send + Sync + 'static {
     }
 
     /// Sends a [`Request::Validate`] and the commands that depend on it in one call, if one other node leads all their
-    /// ranges. Each answer is one that [`KvSender::send`] could give. Needs cluster version 6.
+    /// ranges. Each answer is one that [`KvSender::send`] could give.
     fn forward<'a>(
         &'a self,
         _validate: &'a Request,
@@ -83,7 +83,7 @@ pub trait KvSender: Send + Sync + 'static {
         Box::pin(std::future::ready(false))
     }
 
-    /// Answers as much of a batch as is possible at once, in any number of ranges. Needs cluster version 6.
+    /// Answers as much of a batch as is possible at once, in any number of ranges.
     fn read_batch(&self, _batch: BatchRequest) -> BoxFuture<'_, BatchResponse> {
         Box::pin(std::future::ready(BatchResponse::default()))
     }
@@ -227,7 +227,7 @@ pub struct RangeStatus {
     pub mode: RangeMode,
     /// The approximate size of one replica on disk, in bytes.
     pub bytes: u64,
-    /// Its load, if the leaseholder has reported it. Not a part of the message, which older versions understand.
+    /// Its load, if the leaseholder has reported it. It is no part of the message.
     #[serde(skip)]
     pub load: Option<RangeLoad>,
     /// The locations of its voters, in the order of the descriptor; empty if they are not known.
@@ -289,7 +289,7 @@ pub trait RangeAdmin: Send + Sync + 'static {
     }
 
     /// MR2: returns when each range of these spans lies in one zone of the committed catalog, and has its replicas and
-    /// its leaseholder where that zone wants them. The error says what is in the way. Needs cluster version 7.
+    /// its leaseholder where that zone wants them. The error says what is in the way.
     fn settle(&self, _spans: Vec<Span>) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(std::future::ready(Ok(())))
     }

@@ -135,7 +135,6 @@ impl Core {
 
     /// What a request that arrives now gets for each of its keys.
     pub(crate) fn grant(&self, lock: LockOptions) -> Result<Grant, KvError> {
-        // A transfer writes the time into the log, which cluster versions without purposes do not allow.
         let since = (lock.purpose != LockPurpose::Unstated).then(|| self.now()).transpose()?;
         since.into_iter().for_each(|now| serving_checker::grants(self.id, &self.chain, now));
         let (numbers, is_hold) = (LockNumbers::of(lock.number), lock.purpose == LockPurpose::Hold);

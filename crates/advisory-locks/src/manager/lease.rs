@@ -11,7 +11,6 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use base::version::Version;
 use base::{Span, Timestamp};
 use catalog::keys;
 use datum::error::sqlstate;
@@ -111,7 +110,7 @@ impl Manager {
         }
         let _one_at_a_time = self.fencing.acquire().await;
         if !is_done() {
-            if self.version.is_active(Version::RELEASE_0_4) && !planted::on(Bug::PassLockWithoutFence) {
+            if !planted::on(Bug::PassLockWithoutFence) {
                 Box::pin(self.records.fence()).await?;
             }
             self.inner.lock().lease.fences_done = due;

@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::version::Version;
 use base::{NodeId, Timestamp};
 use datum::Result;
 use proto::BoxFuture;
@@ -61,8 +60,7 @@ impl Manager {
         let mut suspects_all = true;
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
-            // A node with an older binary neither answers a challenge nor ends its holders.
-            if !self.version.is_active(Version::RELEASE_0_4) || planted::on(Bug::LostNodeKeepsLocks) {
+            if planted::on(Bug::LostNodeKeepsLocks) {
                 continue;
             }
             let before = std::mem::replace(&mut connected, peers.connected());

@@ -16,7 +16,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::NodeId;
-use base::version::Version;
 use catalog::DescriptorId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
@@ -189,9 +188,9 @@ impl Manager {
         Usage { held, awaited }
     }
 
-    /// Starts to announce requests. Below cluster version 6 the search for deadlocks would miss the waits behind them.
+    /// Starts to announce requests.
     pub(super) fn begin_contest(self: &Arc<Self>, entry: &mut Entry, key: LockKey) {
-        if entry.contest.is_none() && self.version.is_active(Version::RELEASE_0_3) {
+        if entry.contest.is_none() {
             let (manager, changed) = (self.clone(), entry.contest.insert(Contest::default()).changed.clone());
             self.env.spawn("advisory-turns", async move { manager.announce(key, &changed).await });
         }

@@ -411,8 +411,9 @@ async fn a_change_of_one_row_counts_as_one_commit() {
     client.rows("CREATE TABLE a (id int PRIMARY KEY, n int)").await;
     let commits = |path| {
         let metrics = world.node.metrics.render();
-        let line =
-            metrics.lines().find(|line| line.starts_with(&format!("holdfast_txn_commit_total{{path=\"{path}\"}}")));
+        let line = metrics
+            .lines()
+            .find(|line| line.starts_with(&format!("holdfast_txn_commit_total{{path=\"{path}\"}}")));
         line.and_then(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).unwrap()
     };
     let before = (commits("one_range"), commits("read_only"));

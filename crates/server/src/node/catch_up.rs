@@ -72,13 +72,8 @@ impl CatchUp {
                     && self.store.descriptor(range.id).is_none()
             };
             led.retain(|range| {
-                // An old leader's range is degraded for as long as any follower is away, which need not be this one.
-                let is_guess_over = range.applied == 0 && start.elapsed() >= ELECTION_MAX;
                 let votes = range.voters.iter().any(|set| set.contains(&me));
-                votes
-                    && !is_guess_over
-                    && !done.contains(&range.descriptor.id)
-                    && !awaits_split(&range.descriptor)
+                votes && !done.contains(&range.descriptor.id) && !awaits_split(&range.descriptor)
             });
             let deadline = Instant::now() + LAG_MAX;
             while led.iter().any(|range| self.is_behind(range)) && Instant::now() < deadline {
@@ -109,11 +104,7 @@ impl CatchUp {
     }
 
     fn is_behind(&self, range: &Followers) -> bool {
-        match range.applied {
-            // An old leader names no entry.
-            0 => range.behind.contains(&self.store.node()),
-            applied => self.store.applied(range.descriptor.id) < Some(applied),
-        }
+        self.store.applied(range.descriptor.id) < Some(range.applied)
     }
 
     /// Whether this node votes in the range, and most voters are live.
