@@ -3,7 +3,7 @@
 use anyhow::Result;
 use clap::{Args, CommandFactory as _, ValueEnum};
 
-use crate::options::Cli;
+use crate::cli::Cli;
 
 /// Options of `holdfast completions`.
 #[derive(Args, Debug)]

@@ -5,6 +5,7 @@ mod allocator;
 mod backup;
 mod cert;
 mod cgroup;
+mod cli;
 mod cluster_version;
 mod completions;
 #[cfg(all(target_arch = "x86_64", target_os = "linux"))]
@@ -38,7 +39,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use crate::options::{Cli, Command};
+use crate::cli::{Cli, Command};
 
 /// A statement makes dozens of small allocations on several threads. With the system's allocator, they took a quarter
 /// of the CPU time of a point read.

@@ -1,11 +1,11 @@
-//! The command line. Flags take precedence over `HOLDFAST_…` variables, then comes the configuration file, then
+//! The options of commands. Flags take precedence over `HOLDFAST_…` variables, then comes the configuration file, then
 //! defaults.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Subcommand};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -13,51 +13,6 @@ use serde::{Deserialize, Deserializer, Serialize};
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct WrongOption(pub String);
-
-/// A distributed SQL database for PostgreSQL clients.
-#[derive(Parser, Debug)]
-#[command(name = "holdfast", version = env!("HOLDFAST_VERSION_TEXT"), about, max_term_width = 110)]
-pub struct Cli {
-    /// The command.
-    #[command(subcommand)]
-    pub command: Command,
-}
-
-/// The commands.
-#[derive(Subcommand, Debug)]
-pub enum Command {
-    /// Start a node.
-    ///
-    /// When the node serves SQL, it prints sql_addr=, rpc_addr=, http_addr=, node_id= and `ready`, one per line. Logs
-    /// go to standard error. SIGTERM drains and stops the node.
-    Start(Box<StartOptions>),
-    /// Start a test cluster on this machine. Ctrl-C stops it.
-    Demo(DemoOptions),
-    /// Run SQL statements: interactively, or from -e, -f or standard input.
-    Sql(Box<crate::sql::SqlOptions>),
-    /// Load a dump of MySQL, SQLite, SQL Server or PostgreSQL, a SQLite database file, or a CSV file.
-    Import(Box<import::Options>),
-    /// Move a database from PostgreSQL to Holdfast while its application runs.
-    #[command(subcommand)]
-    Move(database_move::Command),
-    /// Measure a cluster or a PostgreSQL server with TPC-C or a simpler workload.
-    #[command(subcommand)]
-    Workload(workload::Command),
-    /// List the nodes of a cluster, stop a node, or remove nodes from the cluster.
-    #[command(subcommand)]
-    Node(NodeCommand),
-    /// Make the certificates of a secure cluster: first the authority, then those of nodes and clients.
-    #[command(subcommand)]
-    Cert(crate::cert::CertCommand),
-    /// Check backups, without a cluster.
-    #[command(subcommand)]
-    Backup(crate::backup::BackupCommand),
-    /// Collect the state of a cluster, check its data, or recover ranges that have lost their quorum.
-    #[command(subcommand)]
-    Debug(crate::debug::DebugCommand),
-    /// Print a script with which a shell completes the commands and flags of holdfast.
-    Completions(crate::completions::CompletionOptions),
-}
 
 /// Commands for running nodes.
 #[derive(Subcommand, Debug)]
@@ -432,14 +387,7 @@ pub fn duration(option: &str, text: &str) -> Result<Duration> {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
-
-    #[test]
-    fn the_command_line_is_consistent() {
-        Cli::command().debug_assert();
-    }
 
     #[test]
     fn durations_need_a_unit() {
