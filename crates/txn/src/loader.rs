@@ -13,7 +13,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::version::Version;
 use base::{Key, Span, Timestamp};
 use proto::{Block, BlockBuilder, BoxFuture, ExistingKeys, RangeAdmin};
 use tokio::task::JoinHandle;
@@ -105,17 +104,8 @@ struct Flight {
 }
 
 impl Coordinator {
-    /// Whether the cluster version allows [`Coordinator::loader`].
-    pub fn can_load(&self) -> bool {
-        self.settings.version.is_active(Version::RELEASE_0_4)
-    }
-
-    /// Begins a load. Its calls fail unless [`Coordinator::can_load`] is true.
+    /// Begins a load.
     pub fn loader(self: &Arc<Self>, options: LoadOptions) -> Loader {
-        let outcome = match self.settings.version.require(Version::RELEASE_0_4, "a load of sorted blocks") {
-            Ok(()) => Ok(Timestamp::ZERO),
-            Err(inactive) => Err(Error::User(datum::Error::internal(inactive.to_string())).into()),
-        };
         Loader {
             coordinator: self.clone(),
             options,
@@ -126,7 +116,7 @@ impl Coordinator {
             unsplit_bytes: 0,
             has_split: false,
             is_restore: false,
-            outcome,
+            outcome: Ok(Timestamp::ZERO),
         }
     }
 }

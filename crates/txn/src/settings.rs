@@ -5,8 +5,6 @@ use std::time::Duration;
 
 use admission::Admission;
 
-use base::version::{ClusterVersion, Version};
-
 use crate::{LeastMemory, TempRoom};
 
 /// Limits of transactions.
@@ -62,8 +60,6 @@ pub struct Settings {
     pub janitor_queue_max: usize,
     /// Keys that one transaction claims. Beyond them it only waits for the claims of others.
     pub claims_max: usize,
-    /// The cluster version, which says what requests the leaseholders know.
-    pub version: ClusterVersion,
     /// The limit of a row follows it.
     pub least_memory: LeastMemory,
 }
@@ -121,7 +117,6 @@ impl Default for Settings {
             cleanup_delay: CLEANUP_DELAY.get(),
             janitor_queue_max: JANITOR_QUEUE_MAX.get(),
             claims_max: CLAIMS_MAX.get(),
-            version: ClusterVersion::new(Version::NEWEST),
             least_memory: LeastMemory::default(),
         }
     }

@@ -626,7 +626,6 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 commit_deadline: commits.commit_deadline.min(config.commit_deadline_max),
                 commit_deadline_open: config.commit_deadline_max,
                 unavailable_max: UNAVAILABLE_MAX,
-                version: peers.network().version().clone(),
                 least_memory: txn::LeastMemory(Arc::new(move || network.least_memory())),
                 ..commits
             },

@@ -72,7 +72,7 @@ pub async fn load_blocks(node: &exec::Node, rng: Rng) -> String {
     }
     loop {
         linger(&rng, 800).await;
-        if IS_WANTED.replace(Some(false)) != Some(true) || !node.coordinator.can_load() {
+        if IS_WANTED.replace(Some(false)) != Some(true) {
             continue;
         }
         let prefix = Key::from([PREFIX, &rng.next_u64().to_be_bytes()[..]].concat());
