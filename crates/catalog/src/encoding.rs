@@ -8,13 +8,11 @@ mod collation;
 mod constraints;
 mod distribution;
 mod extended_statistics;
-mod first_release;
 mod publication;
 mod reader;
 mod regions;
 mod restore;
 mod routine;
-mod second_release;
 mod sections;
 mod table_sections;
 mod triggers;
@@ -25,9 +23,7 @@ use datum::Result;
 
 use crate::corrupt;
 use crate::descriptor::*;
-pub use first_release::unknown_to_first_release;
 use reader::Reader;
-pub use second_release::unknown_to_second_release;
 use writer::Writer;
 
 const VERSION: u8 = 1;
@@ -514,7 +510,6 @@ mod tests {
             let decoded = decode(bytes).expect("decodes");
             assert!(format!("{decoded:?}").contains(expected), "{decoded:?}");
             assert_eq!(encode(&decoded).expect("encodes"), bytes);
-            assert!(unknown_to_second_release(&decoded).expect("encodes").is_some());
         }
     }
 
@@ -617,7 +612,6 @@ mod tests {
         let before = encode(&Descriptor::Table(plain.into())).expect("encodes");
         assert_eq!(bytes, [&before[..], &b"\x32\x01\x10ttl_expire_after\x051 day"[..]].concat());
         assert!(matches!(decode(&bytes).expect("decodes"), Descriptor::Table(table) if table.ttl == ttl));
-        assert!(unknown_to_second_release(&expiring).expect("encodes").is_some());
     }
 
     #[test]

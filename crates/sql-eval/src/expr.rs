@@ -182,11 +182,6 @@ pub trait Session: Send + Sync {
     fn call_routine(&self, _args: &[Datum], _types: &[Type]) -> Result<Arc<[Datum]>> {
         Err(datum::Error::unsupported("a user-defined function in this place"))
     }
-    /// Whether a COLLATE clause takes effect. During an upgrade from a release that ignores them, none does. Then the
-    /// session warns of one that `would_matter`.
-    fn applies_collation(&self, _would_matter: bool) -> bool {
-        true
-    }
     /// The settings that text formats, casts and date functions depend on. Sessions override it with their own.
     fn format_settings(&self) -> &FormatSettings {
         default_settings()
@@ -199,20 +194,8 @@ pub trait Session: Send + Sync {
     fn semantics(&self) -> Semantics {
         Semantics::Current
     }
-    /// The meaning of the expressions that it stores. It is the legacy one below cluster version 6.
-    fn stored_semantics(&self) -> Semantics {
-        Semantics::Current
-    }
-    /// The binder has met something that version 0.2.0 lacks. Below cluster version 6 the text must not be stored.
-    fn note_new_feature(&self, _what: &str) {}
-    /// The same for version 0.3.0 and cluster version 7: see [`crate::recent`].
-    fn note_recent_feature(&self, _what: &str) {}
     /// Planning has used a value that is another one later: a literal such as `'today'`, or now() for an estimate.
     fn note_momentary_value(&self) {}
-    /// 55000 if a feature needs a cluster version that is not active yet.
-    fn require_version(&self, _needed: base::version::Version, _feature: &'static str) -> Result<()> {
-        Ok(())
-    }
 }
 
 /// No session, for leaseholders and for planning. A function that needs a session fails.

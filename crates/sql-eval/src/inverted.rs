@@ -103,7 +103,7 @@ pub enum TermOperator {
 }
 
 impl TermClass {
-    /// Whether an index needs cluster version 6 for it.
+    /// Whether an index from before cluster version 6 lacks its entries.
     pub fn is_new(self) -> bool {
         matches!(self, TermClass::Ranges | TermClass::Networks)
     }

@@ -1,7 +1,7 @@
-//! The functions, types and expressions that a node of version 0.2.0 knows.
+//! The expressions that version 0.2.0 could store, with the meaning that they have today.
 //!
-//! Below cluster version 6 nothing else is sent to a leaseholder, or stored in the catalog. These are lists of what is
-//! old, so whatever is added counts as new without a change here.
+//! The stored text of any other expression gets the mark of the current [meaning](datum::semantics). These are lists of
+//! what is old, so whatever is added counts as new without a change here.
 
 use std::ops::RangeInclusive;
 use std::sync::LazyLock;
@@ -11,7 +11,7 @@ use datum::Type;
 use crate::Expr;
 use crate::semantics::legacy;
 
-/// The OIDs in `pg_proc`, `pg_type` and `pg_class` of version 0.2.0 with all its extensions, as a paragraph each.
+/// The OIDs in `pg_proc` and `pg_type` of version 0.2.0 with all its extensions, as a paragraph each.
 const OIDS: &str = include_str!("released_oids.txt");
 
 /// Its functions without an OID.
@@ -43,7 +43,7 @@ const FUNCTION_NAMES: &[&str] = &[
 ];
 
 /// Whether version 0.2.0 has this function, aggregate or window function.
-pub fn has_function(oid: u32, name: &str) -> bool {
+fn has_function(oid: u32, name: &str) -> bool {
     if oid == 0 {
         return FUNCTION_NAMES.contains(&name);
     }
@@ -52,7 +52,7 @@ pub fn has_function(oid: u32, name: &str) -> bool {
 }
 
 /// Whether it has this type, and all types that it is made of.
-pub fn has_type(ty: Type) -> bool {
+fn has_type(ty: Type) -> bool {
     match ty {
         Type::Array(element) => has_type(*element),
         Type::Enum(_) => true,
@@ -62,29 +62,7 @@ pub fn has_type(ty: Type) -> bool {
     }
 }
 
-/// Whether it has this system table or view.
-pub fn has_relation(oid: u32) -> bool {
-    is_listed("relations", oid)
-}
-
-/// Whether it accepts this name after COLLATE in an expression.
-pub fn has_collation(name: &str) -> bool {
-    matches!(
-        name,
-        "default"
-            | "C"
-            | "POSIX"
-            | "ucs_basic"
-            | "en_US"
-            | "en_US.utf8"
-            | "C.utf8"
-            | "C.UTF-8"
-            | "unicode"
-            | "und-x-icu"
-    )
-}
-
-/// Whether a leaseholder of version 0.2.0 can decode an expression, and gets the same result.
+/// Whether version 0.2.0 has all parts of an expression, and gets the same result.
 pub fn has_expression(expr: &Expr) -> bool {
     !expr.any(&|part| !has_node(part) || !has_type(part.ty()) || legacy::has_changed(part))
 }
@@ -167,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_or_corrected_function_is_not_sent_to_the_release() {
+    fn a_new_or_corrected_function_does_not_pass_for_old() {
         let text = Expr::Column(0, Type::Text);
         let call = |function, pattern: &str| {
             Expr::call(function, vec![text.clone(), Expr::Const(Datum::text(pattern), Type::Text)])

@@ -141,7 +141,6 @@ impl Parser<'_> {
         let keyword = self.i - 1;
         let mut aliases = RowAliases::default();
         if self.eat(K::WITH) {
-            self.recent_syntax = Some("clause RETURNING WITH");
             self.paren_list(|p| p.row_alias(&mut aliases))?;
         }
         let items = self.select_items()?;

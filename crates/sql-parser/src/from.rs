@@ -18,7 +18,7 @@ impl Parser<'_> {
     /// Gives the subqueries that have no alias the names that PostgreSQL shows in views. The stored text of a view may use
     /// these names, so they depend only on this list.
     pub(super) fn name_subqueries(&self, items: &mut [TableRef]) {
-        if self.recent_syntax.is_none() {
+        if !self.has_unnamed_subquery {
             return;
         }
         let mut unnamed = Vec::new();
@@ -113,9 +113,7 @@ impl Parser<'_> {
                 let query = Box::new(self.query()?);
                 self.expect_punct(b')')?;
                 let alias = self.alias()?;
-                if alias.is_none() {
-                    self.recent_syntax = Some("subqueries without an alias");
-                }
+                self.has_unnamed_subquery |= alias.is_none();
                 return Ok(TableRef::Query { lateral, query, alias, pos });
             }
             if lateral {

@@ -78,8 +78,6 @@ pub struct Parsed {
     pub param_domains: Vec<(u32, i32)>,
     /// It is the query of a routine's cursor, which WHERE CURRENT OF can name.
     pub is_cursor: bool,
-    /// See [`Parser::recent_syntax`].
-    pub recent_syntax: Option<&'static str>,
     /// It is a query, and has a name of the form `holdfast_…_history`.
     pub names_history: bool,
     /// The first part that PostgreSQL refuses, although the syntax tree can do without it.
@@ -106,7 +104,6 @@ impl Parsed {
             params,
             fingerprint: OnceLock::new(),
             is_cursor: false,
-            recent_syntax: None,
             names_history: false,
             mistake: None,
             param_domains: Vec::new(),
@@ -268,7 +265,6 @@ fn statements(parser: &mut Parser<'_>) -> Result<Vec<Parsed>> {
         out.push(Parsed {
             names_history,
             fingerprint,
-            recent_syntax: parser.recent_syntax.take(),
             mistake: parser.mistake.take(),
             ..Parsed::new(statement, source.clone(), start, end, parser.max_param)
         });

@@ -22,9 +22,6 @@ impl Parser<'_> {
         while self.is(K::WHEN) {
             steps.push(self.merge_step()?);
         }
-        if self.is(K::RETURNING) {
-            self.recent_syntax = Some("clause RETURNING of MERGE");
-        }
         let (returning, row_aliases) = self.returning()?;
         Ok(Merge { with, table, only, alias, source, on, steps, returning, row_aliases })
     }
@@ -33,12 +30,9 @@ impl Parser<'_> {
         self.expect(K::WHEN)?;
         let mut rows = if self.eat(K::NOT) { MergeMatch::OnlySource } else { MergeMatch::Both };
         self.expect(K::MATCHED)?;
-        if rows == MergeMatch::OnlySource && self.eat(K::BY) {
-            self.recent_syntax = Some("clauses BY SOURCE and BY TARGET");
-            if !self.eat_words(&["target"]) {
-                self.expect_word("source")?;
-                rows = MergeMatch::OnlyTarget;
-            }
+        if rows == MergeMatch::OnlySource && self.eat(K::BY) && !self.eat_words(&["target"]) {
+            self.expect_word("source")?;
+            rows = MergeMatch::OnlyTarget;
         }
         let has_target = rows != MergeMatch::OnlySource;
         let when = if self.eat(K::AND) { Some(self.expr()?) } else { None };

@@ -20,8 +20,8 @@ pub struct Parser<'a> {
     /// is a sum in a sum. The depth is limited because all code that walks a tree recurses, `drop` included.
     pub(crate) height: u32,
     pub max_param: u32,
-    /// Syntax of the statement that version 0.3.0 cannot read. It must not be stored below cluster version 7.
-    pub recent_syntax: Option<&'static str>,
+    /// It has read a subquery in FROM that has no alias.
+    pub(crate) has_unnamed_subquery: bool,
     /// See [`crate::Parsed::mistake`].
     pub(crate) mistake: Option<crate::Mistake>,
     /// Collects the result of [`crate::operator_spans`], if that is asked for.
@@ -45,7 +45,7 @@ impl<'a> Parser<'a> {
             depth: 0,
             height: 0,
             max_param: 0,
-            recent_syntax: None,
+            has_unnamed_subquery: false,
             mistake: None,
             operator_spans: None,
             has_result_variable: false,
@@ -415,10 +415,8 @@ impl<'a> Parser<'a> {
     }
 
     /// The text of a number in decimal digits, without underscores.
-    pub(crate) fn number_text(&mut self, t: Token) -> SmolStr {
-        let Some(plain) = datum::numeric::notation::plain(self.text(t)) else { return self.text(t).into() };
-        self.recent_syntax = Some("numbers with underscores or in other bases");
-        plain.into()
+    pub(crate) fn number_text(&self, t: Token) -> SmolStr {
+        datum::numeric::notation::plain(self.text(t)).map_or_else(|| self.text(t).into(), SmolStr::from)
     }
 
     /// An integer that fits 64 bits, with a sign.

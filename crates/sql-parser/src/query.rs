@@ -162,10 +162,7 @@ impl Parser<'_> {
         Ok(match self.kw() {
             K::INSERT => CteBody::Insert(Box::new(self.insert(with)?)),
             K::UPDATE => CteBody::Update(Box::new(self.update(with)?)),
-            K::MERGE => {
-                self.recent_syntax = Some("statement MERGE in WITH");
-                CteBody::Merge(Box::new(self.merge(with)?))
-            }
+            K::MERGE => CteBody::Merge(Box::new(self.merge(with)?)),
             K::DELETE => CteBody::Delete(Box::new(self.delete(with)?)),
             _ => CteBody::Query(Box::new(self.query_after_with(with)?)),
         })

@@ -94,7 +94,7 @@ pub use state::{
     ClusterReport, Connection, Cursor, JobStatus, Lock, LockTarget, PreparedStatement, SessionState, Setting,
     SlotView, StatementStatistics, StoredJob, Topic,
 };
-pub use statements::{HIDDEN, is_multi_range_view, is_new_column, is_reported};
+pub use statements::HIDDEN;
 pub use user_types::type_schema_and_name;
 
 /// The input for the rows of a virtual table.
@@ -183,16 +183,6 @@ pub fn by_id(id: DescriptorId) -> Option<&'static VirtualTable> {
     static BY_OID: LazyLock<HashMap<u32, &VirtualTable>> =
         LazyLock::new(|| TABLES.iter().copied().flatten().map(|found| (found.table.oid, found)).collect());
     BY_OID.get(&id.0).copied()
-}
-
-/// If version 0.4.0 does not have this view: how an error names a stored query of it.
-pub fn new_in_0_5(id: DescriptorId) -> Option<&'static str> {
-    match by_id(id)?.table.name {
-        "holdfast_definitions_to_review" => Some("a stored query of holdfast_definitions_to_review"),
-        "holdfast_limits" => Some("a stored query of holdfast_limits"),
-        "holdfast_plan_pins" => Some("a stored query of holdfast_plan_pins"),
-        _ => history_kind(id).map(|_| "a stored query of a view of the history"),
-    }
 }
 
 /// The lists of virtual tables, one per file.

@@ -1,10 +1,10 @@
 //! The statistics of statements and holdfast_jobs, whose rows come from all nodes that answer, and holdfast_schedules.
 
+use catalog::system;
 use catalog::system_tables::statistics::{
     HOLDFAST_JOBS, HOLDFAST_MULTI_RANGE_STATEMENTS, HOLDFAST_SCHEDULES, PG_STAT_STATEMENTS,
     PG_STAT_STATEMENTS_INFO,
 };
-use catalog::{ColumnId, DescriptorId, system};
 use datum::{Batch, Datum, Result, Type};
 
 use super::rows::{Rows, int8, optional, text};
@@ -21,22 +21,6 @@ pub static TABLES: &[VirtualTable] = &[
 
 /// What a role sees in place of a statement that it may not see.
 pub const HIDDEN: &str = "<insufficient privilege>";
-
-/// Whether a table shows statement statistics or jobs. The first release does not have these tables.
-pub fn is_reported(id: DescriptorId) -> bool {
-    TABLES.iter().any(|table| table.table.oid == id.0)
-}
-
-/// Whether this is holdfast_multi_range_statements, which version 0.3.0 does not have.
-pub fn is_multi_range_view(id: DescriptorId) -> bool {
-    id.0 == HOLDFAST_MULTI_RANGE_STATEMENTS.oid
-}
-
-/// Whether version 0.2.0 has the table, but not this column of it.
-pub fn is_new_column(table: DescriptorId, column: ColumnId) -> bool {
-    const RELEASED_JOB_COLUMNS: ColumnId = 9;
-    table.0 == HOLDFAST_JOBS.oid && column > RELEASED_JOB_COLUMNS
-}
 
 fn statements(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STAT_STATEMENTS);

@@ -219,7 +219,7 @@ impl IndexMethod {
         }
     }
 
-    /// Whether all keys of these types have terms, and some of them need cluster version 6.
+    /// Whether all keys of these types have terms, and some of them are [new](TermClass::is_new).
     pub fn has_new_terms(&self, types: &[Type]) -> bool {
         let terms: Option<Vec<TermClass>> =
             types.iter().enumerate().map(|(at, ty)| self.terms(at, *ty)).collect();
@@ -228,7 +228,7 @@ impl IndexMethod {
 }
 
 impl IndexDescriptor {
-    /// See [`IndexMethod::has_new_terms`]. Below cluster version 6 such an index stores nothing.
+    /// See [`IndexMethod::has_new_terms`]. Such an index from before cluster version 6 stores nothing.
     pub fn has_new_terms(&self, table: &TableDescriptor) -> bool {
         self.key_types(table).is_some_and(|types| self.method.has_new_terms(&types))
     }

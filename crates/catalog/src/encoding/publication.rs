@@ -98,7 +98,7 @@ impl Reader<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::encoding::{decode, encode, unknown_to_second_release};
+    use crate::encoding::{decode, encode};
     use crate::testing::table;
     use crate::{Descriptor, DescriptorId, ReplicaIdentity, TableDescriptor};
 
@@ -113,7 +113,6 @@ mod tests {
         assert!(publication.actions.delete && !publication.actions.update && publication.via_root);
         assert_eq!(publication.schemas[&DescriptorId(10)], DescriptorId(11));
         assert_eq!(encode(&decoded).expect("encodes"), bytes);
-        assert!(unknown_to_second_release(&decoded).expect("encodes").is_some());
         let longer = [bytes.as_slice(), &[1]].concat();
         let decoded = decode(&longer).expect("decodes");
         assert!(matches!(&decoded, Descriptor::Publication(it) if it.sends_generated));
@@ -129,6 +128,5 @@ mod tests {
         assert_eq!(bytes, [&plain[..], &b"\x33i\x09"[..]].concat());
         let decoded = decode(&bytes).expect("decodes");
         assert!(matches!(decoded, Descriptor::Table(table) if table.replica_identity == replica_identity));
-        assert!(unknown_to_second_release(&changed).expect("encodes").is_some());
     }
 }

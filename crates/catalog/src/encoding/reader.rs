@@ -12,14 +12,12 @@ use crate::zone::ZoneConfig;
 /// Reads what [`Writer`](super::writer::Writer) has written. Errors are XX001.
 pub(super) struct Reader<'a> {
     rest: &'a [u8],
-    /// The tags of the sections that it has read.
-    pub section_tags: Vec<u8>,
 }
 
 impl<'a> Reader<'a> {
     /// Reads these bytes from their beginning.
     pub fn new(bytes: &'a [u8]) -> Reader<'a> {
-        Reader { rest: bytes, section_tags: Vec::new() }
+        Reader { rest: bytes }
     }
 
     /// Whether all bytes are read.

@@ -57,7 +57,6 @@ impl Reader<'_> {
     pub fn sections(&mut self, mut table: TableDescriptor) -> Result<TableDescriptor> {
         while !self.is_at_end() {
             let section = self.byte()?;
-            self.section_tags.push(section);
             match section {
                 tag @ (INDEX_METHOD..=MATERIALIZED | EXCLUSION) => self.table_section(tag, &mut table)?,
                 tag @ (INDEX_COLLATIONS | PARTITION_COLLATIONS) => self.collation_section(tag, &mut table)?,
@@ -95,7 +94,7 @@ impl Reader<'_> {
 #[cfg(test)]
 mod tests {
     use crate::descriptor::Descriptor;
-    use crate::encoding::{decode, encode, unknown_to_second_release};
+    use crate::encoding::{decode, encode};
     use crate::testing::table;
 
     #[test]
@@ -123,6 +122,5 @@ mod tests {
         let bytes = encode(&changed).unwrap();
         assert_eq!(bytes, [&plain[..], &b"\x37\x01\x01"[..]].concat());
         assert!(matches!(decode(&bytes).unwrap(), Descriptor::Table(table) if table.columns[0].commutative));
-        assert!(unknown_to_second_release(&changed).unwrap().is_some());
     }
 }

@@ -264,7 +264,6 @@ impl Session {
                 tables: tables.collect(),
                 is_qualified: false,
                 standard_body: self.nesting.standard_body.as_deref(),
-                stores_choices: true,
                 is_before_version_9: !self.node.version.is_active(Version::RELEASE_0_6),
                 inlines: true,
                 takes_outline,

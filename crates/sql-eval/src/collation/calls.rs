@@ -197,14 +197,6 @@ pub fn with_case(function: &str, value: Expr, collation: Collation) -> Expr {
     }
 }
 
-/// Whether it is a [`with_case`] that version 0.3.0 lacks: `casefold`, or one with the provider `builtin`.
-pub(crate) fn has_recent_case(expr: &Expr) -> bool {
-    let Some([_, Expr::Const(tag, _), Expr::Const(name, _)]) = args_of(expr, &CASE) else { return false };
-    let rules = tag.as_str().and_then(|tag| rules_of(tag).ok());
-    name.as_str() == Some("casefold")
-        || rules.is_some_and(|rules| rules.definition().builtin_locale().is_some())
-}
-
 /// An expression of the catalog in both forms. It has the value of the first, and folds to it. The second is what
 /// becomes text again, for example when a column is renamed.
 pub fn with_written(evaluated: Expr, written: Expr) -> Expr {

@@ -252,8 +252,7 @@ const ANY_NON_ARRAY: u8 = 5;
 const ANY_RANGE: u8 = 6;
 const ANY_MULTIRANGE: u8 = 7;
 
-/// Follows the name of a corrected function. The name alone means what it has meant to the nodes of version 0.2.0, which
-/// send it in the checks and generated columns of their updates.
+/// Follows the name of a corrected function. The name alone means its twin with the legacy meaning.
 const CORRECTED: &str = " 6";
 
 fn put_called(call: &Expr, function: &Function, out: &mut Vec<u8>) {

@@ -1,7 +1,6 @@
 //! Where the rows of a tree lie: in which group of shards, and by which columns. The costs of joins, windows and DISTINCT
 //! use it.
 
-use base::version::Version;
 use catalog::ShardGroup;
 use datum::{Shards, Type};
 use sql_eval::Expr;
@@ -34,9 +33,7 @@ impl Planner<'_> {
     /// Whether the shards can pick the rows up to this rank for each key, where an ordered scan would bring all rows to
     /// the gateway.
     pub(super) fn can_rank_in_shards(&self, rows: &Rel, keys: &[Expr], last_rank: f64) -> bool {
-        (1.0..=TOP_ROWS_MAX.get() as f64).contains(&last_rank)
-            && self.is_by_shard(rows, keys)
-            && self.has_stages()
+        (1.0..=TOP_ROWS_MAX.get() as f64).contains(&last_rank) && self.is_by_shard(rows, keys)
     }
 
     /// Whether the shards will probably compute a window with this PARTITION BY.
@@ -45,21 +42,13 @@ impl Planner<'_> {
             && self
                 .decisions
                 .decide(Topic::AtLeaseholders, || self.rows(rows) >= f64::from(STAGE_ROWS_MIN.get()))
-            && self.has_stages()
     }
 
     /// Whether the rows of a tree go to each of so many shards, for a join with `probed` rows.
     pub(super) fn is_sent(&self, rel: &Rel, shards: u16, probed: f64) -> bool {
         let Rel::Scan { table, .. } = scan_and_filter(rel).0 else { return false };
         let rows = self.rows(rel);
-        !table.is_tree()
-            && rows <= probed
-            && is_sent_to_shards(table, rows, shards, probed)
-            && self.has_stages()
-    }
-
-    fn has_stages(&self) -> bool {
-        self.session.require_version(Version::RELEASE_0_5, "a stage at a leaseholder").is_ok()
+        !table.is_tree() && rows <= probed && is_sent_to_shards(table, rows, shards, probed)
     }
 
     /// The placement of rows that can be joined in their shards.

@@ -140,7 +140,6 @@ impl Parser<'_> {
                     barred = BETWEEN;
                 }
                 AT if self.eat_all(&[K::AT, K::LOCAL]) => {
-                    self.recent_syntax = Some("operator AT LOCAL");
                     left = call("timezone", vec![left], t.pos);
                 }
                 AT => {

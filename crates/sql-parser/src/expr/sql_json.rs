@@ -60,7 +60,7 @@ impl Parser<'_> {
             self.json_behaviors(&mut syntax.clauses, &mut args)?;
         }
         let order_by = std::mem::take(&mut call.order_by);
-        *call = FunctionCall { order_by, ..self.json_call(syntax, args, pos) };
+        *call = FunctionCall { order_by, ..Self::json_call(syntax, args, pos) };
         Ok(())
     }
 
@@ -115,11 +115,10 @@ impl Parser<'_> {
     }
 
     pub(super) fn json_node(&mut self, syntax: JsonSyntax, args: Vec<Expr>, pos: Pos) -> Expr {
-        expr(ExprKind::Function(Box::new(self.json_call(syntax, args, pos))), pos)
+        expr(ExprKind::Function(Box::new(Self::json_call(syntax, args, pos))), pos)
     }
 
-    fn json_call(&mut self, syntax: JsonSyntax, args: Vec<Expr>, pos: Pos) -> FunctionCall {
-        self.recent_syntax = Some("syntax of SQL/JSON");
+    fn json_call(syntax: JsonSyntax, args: Vec<Expr>, pos: Pos) -> FunctionCall {
         let own = Some(syntax.clauses.form.name()).filter(|name| !name.is_empty()).unwrap_or("?column?");
         let name = ["pg_catalog", own].map(|text| Name { text: text.into(), pos }).to_vec();
         let args = args.into_iter().map(|value| Arg { name: None, value }).collect();

@@ -209,7 +209,6 @@ impl Binder<'_> {
             }
             Choice::None => return Ok(None),
         };
-        self.note_built_in(function.oid, function.name);
         if datum::extensions::VECTOR.has(function.oid) {
             let written = call.name.first().zip(call.name.last());
             self.use_member(function.oid, written.map(|(first, last)| (first.pos, last.pos)));

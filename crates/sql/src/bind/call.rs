@@ -35,7 +35,6 @@ impl Binder<'_> {
             Choice::One(index) => {
                 let function = all[index].function;
                 self.use_operator(&all[index], op);
-                self.note_built_in(function.oid, function.name);
                 let resolved = resolve_polymorphic(function.args, types)
                     .ok_or_else(|| Error::internal("the chosen operator does not accept the operands"))?;
                 Ok((function, resolved))
@@ -69,7 +68,7 @@ impl Binder<'_> {
     }
 
     /// The built-in functions of a name that return one value.
-    pub(super) fn scalar_functions(&self, name: &str) -> Result<&'static [Function]> {
+    pub(super) fn scalar_functions(name: &str) -> &'static [Function] {
         let mut all = function::functions(name);
         if all.is_empty() {
             all = crate::bind::system_time::functions(name);
@@ -84,9 +83,9 @@ impl Binder<'_> {
             all = super::exactly_once::functions(name);
         }
         if all.is_empty() {
-            all = self.pin_functions(name)?;
+            all = super::plan_pins::functions(name);
         }
-        Ok(all)
+        all
     }
 
     /// `None` if there is no function of that name.
@@ -97,7 +96,7 @@ impl Binder<'_> {
         variadic: bool,
         pos: Pos,
     ) -> Result<Option<Expr>> {
-        let all = self.scalar_functions(name)?;
+        let all = Self::scalar_functions(name);
         if all.is_empty() || sql_eval::sql_json::is_internal(name) {
             return Ok(None);
         }
@@ -115,7 +114,6 @@ impl Binder<'_> {
             Choice::One(index) => {
                 let function = &all[index];
                 self.use_member(function.oid, Some((pos, pos)));
-                self.note_built_in(function.oid, function.name);
                 let wanted = resolve_polymorphic(function.args, &types)
                     .ok_or_else(|| Error::internal("the chosen function does not accept the arguments"))?;
                 let mut out = Vec::with_capacity(args.len());
@@ -320,7 +318,6 @@ impl Binder<'_> {
             .collect();
         match self.choose(&candidates, types, false) {
             Choice::One(index) => {
-                self.note_built_in(all[index].oid, name);
                 Ok(resolve_polymorphic(all[index].args, types).map(|wanted| (&all[index], wanted)))
             }
             Choice::Several => Err(Error::new(

@@ -1,6 +1,5 @@
 //! The name of a type, called like a function: `inet(host(address))` is a cast, if no function of that name fits.
 
-use base::version::Version;
 use datum::error::sqlstate;
 use datum::{ColumnType, Result, Type, cast};
 use sql_eval::Expr;
@@ -27,12 +26,6 @@ impl Binder<'_> {
         let Some(to) = self.called_type(call)?.filter(|to| needs_no_function(from, to.ty)) else {
             return Ok(None);
         };
-        if self.mentions.is_some() && self.definition.is_none() {
-            // Nodes of version 0.4.0 could not bind the stored text.
-            self.ctx
-                .session
-                .require_version(Version::RELEASE_0_5, "this call of a type in a stored query")?;
-        }
         let found = self.try_coerce(arg.clone(), *pos, to, Coercion::Explicit)?;
         Ok(found.map(|found| self.with_semantics(found)))
     }

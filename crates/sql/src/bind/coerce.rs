@@ -590,9 +590,6 @@ impl Binder<'_> {
         }
         self.note_if_momentary(text, to.ty);
         let plain = self.semantics.scope(|| read_literal(text, to, self.ctx.settings))?;
-        if sql_eval::recent::is_value(&plain) {
-            self.note_recent(&format!("{} value '{text}'", to.ty));
-        }
         let value = if to.typmod >= 0 { cast::apply_typmod(plain, to, explicit)? } else { plain };
         Ok(if to.typmod >= 0 && explicit {
             // Keeps the modifier known; folding takes the cast away.

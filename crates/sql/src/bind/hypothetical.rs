@@ -28,7 +28,6 @@ impl Binder<'_> {
             let message = "cannot use DISTINCT with WITHIN GROUP";
             return Err(Error::new(sqlstate::SYNTAX_ERROR, message).at(pos as usize));
         }
-        self.note_built_in(function.oid, name);
         let values = call.args.iter().map(|arg| self.expr(&arg.value)).collect::<Result<Vec<_>>>()?;
         let keys = items.iter().map(|item| self.expr(&item.expr)).collect::<Result<Vec<_>>>()?;
         if values.len() != keys.len() {

@@ -189,7 +189,6 @@ impl Binder<'_> {
         self.seen.extend(inner.seen);
         self.uses.tables.extend(inner.uses.tables);
         self.uses.functions.extend(inner.uses.functions);
-        self.uses.names_xmin |= inner.uses.names_xmin;
         converted
     }
 }

@@ -172,16 +172,12 @@ pub(crate) struct Binder<'a> {
     is_ddl: bool,
     /// The stored view, policy or standard body whose text is being bound.
     definition: Option<Box<definition::Definition>>,
-    /// See [`nested::RoutineNames::stores_choices`].
-    stores_choices: bool,
     /// See [`nested::RoutineNames::is_before_version_9`].
     is_before_version_9: bool,
     /// See [`crate::statement::CreateTable::own_names`].
     new_relations: Vec<String>,
     /// The meaning of what is bound now.
     pub(crate) semantics: Semantics,
-    /// The meaning of the checks, index expressions, generated columns and partition keys that the statement creates.
-    pub(crate) stored_semantics: Semantics,
     /// Collects what the text names, if the caller needs that.
     pub(crate) mentions: Option<Box<view_text::Mentions>>,
     /// What the statement needs privileges for.
@@ -267,11 +263,9 @@ impl<'a> Binder<'a> {
             stored_text: false,
             is_ddl: false,
             definition: None,
-            stores_choices: false,
             is_before_version_9: false,
             new_relations: Vec::new(),
             semantics: ctx.session.semantics(),
-            stored_semantics: ctx.session.stored_semantics(),
             mentions: None,
             uses: uses::Uses::default(),
             views: ViewState::default(),
@@ -355,12 +349,6 @@ impl<'a> Binder<'a> {
     }
 
     pub(crate) fn depend(&mut self, table: &TableDescriptor) {
-        if table.id.0 < catalog::FIRST_USER_ID && !sql_eval::released::has_relation(table.id.0) {
-            self.ctx.session.note_new_feature(&format!("relation {}", table.name));
-        }
-        if table.id.0 < catalog::FIRST_USER_ID && sql_eval::recent::is_relation(table.id.0) {
-            self.note_recent(&format!("relation {}", table.name));
-        }
         if !self.depends.iter().any(|(id, _)| *id == table.id) {
             self.depends.push((table.id, table.version));
         }

@@ -158,11 +158,6 @@ impl Binder<'_> {
         }
         check_names(call)?;
         if let Some(args) = positional(call) {
-            if let Some(name) =
-                call.name.last().filter(|name| name.starts_with("regexp_") || name.ends_with("_strip_nulls"))
-            {
-                self.note_recent(&format!("names of the parameters of {}", name.text));
-            }
             return Ok(Some(FunctionCall { args, ..call.clone() }));
         }
         let types =

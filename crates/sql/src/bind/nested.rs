@@ -21,9 +21,7 @@ pub struct RoutineNames<'a> {
     pub is_qualified: bool,
     /// The routine whose standard body has the statement.
     pub standard_body: Option<&'a RoutineDescriptor>,
-    /// The cluster version allows [`catalog::Choices`] in the definitions that the statement creates.
-    pub stores_choices: bool,
-    /// Nodes of version 0.5.0 may bind those definitions, so they do not [keep domains](catalog::Choices::keeps_domains).
+    /// Nodes of version 0.5.0 may bind the definitions that it creates, so these do not [keep domains](catalog::Choices::keeps_domains).
     pub is_before_version_9: bool,
     /// The statement is bound to be run, so the bodies of SQL functions may take the place of their calls.
     pub inlines: bool,
@@ -61,7 +59,6 @@ pub fn bind_in_routine(
     if let Some(routine) = names.standard_body {
         binder.enter_body(routine);
     }
-    binder.stores_choices = names.stores_choices;
     binder.is_before_version_9 = names.is_before_version_9;
     for (at, (name, columns)) in names.tables.iter().enumerate() {
         let kind = CteKind::Work(transition_table_id(at), 0);

@@ -1,11 +1,8 @@
 //! The declarations of holdfast_pin_plan and holdfast_unpin_plan. The session evaluates them.
 
-use base::version::Version;
+use datum::Type;
 use datum::volatility::Volatility;
-use datum::{Result, Type};
 use sql_eval::function::{ArgType, Function, ReturnType};
-
-use super::Binder;
 
 /// The function that pins a plan.
 pub const PIN_PLAN: &str = "holdfast_pin_plan";
@@ -41,11 +38,7 @@ pub static PIN_FUNCTIONS: [Function; 2] = [
     },
 ];
 
-impl Binder<'_> {
-    /// The function of this name. A view or a routine may store the call, so the cluster version is checked here.
-    pub(super) fn pin_functions(&self, name: &str) -> Result<&'static [Function]> {
-        let Some(found) = PIN_FUNCTIONS.iter().find(|function| function.name == name) else { return Ok(&[]) };
-        self.ctx.session.require_version(Version::RELEASE_0_5, "a pinned plan")?;
-        Ok(std::slice::from_ref(found))
-    }
+/// The function of this name.
+pub(super) fn functions(name: &str) -> &'static [Function] {
+    PIN_FUNCTIONS.iter().find(|function| function.name == name).map_or(&[], std::slice::from_ref)
 }

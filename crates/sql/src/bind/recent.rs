@@ -1,4 +1,4 @@
-//! Functions and syntax that are newer than version 0.3.0 ([`sql_eval::recent`]).
+//! Calls of functions that are newer than version 0.3.0 ([`sql_eval::recent`]).
 //!
 //! Many applications for PostgreSQL 15 define a `uuidv7` or an `any_value` of their own. A call that fits such a
 //! routine keeps its meaning, if the caller can trust its owner. Any other call gets the built-in function.
@@ -12,11 +12,6 @@ use super::Binder;
 use crate::parse::ast::{FunctionCall, JsonSyntax, Name, Pos};
 
 impl Binder<'_> {
-    /// Notes that the text has something that must not be stored below cluster version 7.
-    pub(crate) fn note_recent(&self, what: &str) {
-        self.ctx.session.note_recent_feature(what);
-    }
-
     /// A call as written.
     pub(crate) fn call(&mut self, call: &FunctionCall, pos: Pos) -> Result<Expr> {
         let bound = self.preferring(&call.name, pos, |binder| binder.any_call(call, pos))?;

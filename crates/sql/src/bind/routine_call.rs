@@ -232,7 +232,6 @@ impl Binder<'_> {
             && schema.last().is_none_or(|schema| schema.text == "pg_catalog")
             && let Some(built_in) = catalog::builtin_routines::named(&name.text)
         {
-            self.note_built_in(built_in.id.0, &built_in.name);
             let path = self.search_path();
             let place = |schema: DescriptorId| path.iter().position(|other| other.id == schema);
             let earlier = routines.partition_point(|it| place(it.schema) < place(system::PG_CATALOG));
@@ -331,7 +330,7 @@ impl Binder<'_> {
         // Up to 0.5.0 only those of the registry competed, and a stored definition keeps its meaning.
         let scalars = match self.own_definition() {
             Some(_) => function::functions(name),
-            None => self.scalar_functions(name).unwrap_or_default(),
+            None => Self::scalar_functions(name),
         };
         // `user` and `current_date` are only syntax in PostgreSQL, so they hide no routine with such a name.
         let is_syntax = |oid: u32| oid == 0 && K::find(name).class() == Class::Reserved;

@@ -34,7 +34,6 @@ impl Binder<'_> {
             let message = "TABLESAMPLE clause can only be applied to tables and materialized views";
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(pos as usize));
         };
-        self.ctx.session.note_new_feature("clause TABLESAMPLE");
         let lateral = std::mem::replace(&mut self.lateral, true);
         let arguments = self.in_clause(Clause::FromFunction, |b| b.sample_arguments(sample));
         self.lateral = lateral;

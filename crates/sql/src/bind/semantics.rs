@@ -48,9 +48,6 @@ impl Binder<'_> {
 
     /// Gives a new call or cast the meaning in which the binder works.
     pub(crate) fn with_semantics(&self, node: Expr) -> Expr {
-        if matches!(node, Expr::Cast { .. }) && sql_eval::recent::is_node(&node) {
-            self.note_recent("casts between integers and bytea");
-        }
         if self.semantics == Semantics::Legacy {
             legacy::of_node(node)
         } else {
@@ -64,16 +61,6 @@ impl Binder<'_> {
             Semantics::Legacy
         } else {
             Semantics::Current
-        }
-    }
-
-    /// Notes that the text uses a built-in function. One that is new must not be stored during an upgrade.
-    pub(crate) fn note_built_in(&self, oid: u32, name: &str) {
-        if sql_eval::recent::is_function(oid) {
-            self.note_recent(&format!("function {name}"));
-        }
-        if !released::has_function(oid, name) {
-            self.ctx.session.note_new_feature(&format!("function {name}"));
         }
     }
 }

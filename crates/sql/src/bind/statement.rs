@@ -19,9 +19,6 @@ use crate::statement::Statement;
 impl Binder<'_> {
     pub(crate) fn bind_statement(&mut self, statement: &Ast, parsed: &Parsed) -> Result<Bound> {
         self.refuse_parsed_mistake(parsed)?;
-        if let Some(what) = parsed.recent_syntax {
-            self.note_recent(what);
-        }
         // Parameters are allowed in queries only. What the catalog stores cannot depend on them.
         let takes_params = matches!(
             statement,

@@ -183,7 +183,6 @@ impl<'a> Binder<'a> {
 
     /// The stored form of a new definition.
     pub(super) fn with_choices(&self, text: String, choices: Choices) -> String {
-        let choices = Choices { keeps_domains: !self.is_before_version_9, ..choices };
-        if self.stores_choices { choices.mark(&text) } else { text }
+        Choices { keeps_domains: !self.is_before_version_9, ..choices }.mark(&text)
     }
 }

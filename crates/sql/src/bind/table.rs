@@ -169,7 +169,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let is_stored =
             matches!(clause, Clause::Check | Clause::Generated | Clause::IndexExpr | Clause::IndexPredicate);
-        let semantics = if is_stored { self.stored_semantics } else { self.semantics };
+        let semantics = if is_stored { Semantics::Current } else { self.semantics };
         self.in_semantics(semantics, |b| b.bind_over_row(table, columns, e, clause))
     }
 
@@ -338,7 +338,7 @@ impl Binder<'_> {
                 object: &|_, _| None,
             },
         );
-        let text = if needs_mark(&bound, &text) { self.stored_semantics.mark(&text) } else { text };
+        let text = if needs_mark(&bound, &text) { Semantics::Current.mark(&text) } else { text };
         BoundText { text, expr: bound }
     }
 

@@ -44,16 +44,14 @@ impl Binder<'_> {
     }
 
     /// The base type of a domain of `information_schema`, which stands for that domain.
-    pub(super) fn standard_domain(&self, name: &Name) -> Option<Type> {
-        let base = match name.text.as_str() {
-            "cardinal_number" => Type::Int4,
-            "character_data" | "yes_or_no" => Type::Varchar,
-            "sql_identifier" => Type::Name,
-            "time_stamp" => Type::TimestampTz,
-            _ => return None,
-        };
-        self.note_recent("domains of information_schema");
-        Some(base)
+    pub(super) fn standard_domain(name: &Name) -> Option<Type> {
+        match name.text.as_str() {
+            "cardinal_number" => Some(Type::Int4),
+            "character_data" | "yes_or_no" => Some(Type::Varchar),
+            "sql_identifier" => Some(Type::Name),
+            "time_stamp" => Some(Type::TimestampTz),
+            _ => None,
+        }
     }
 
     fn type_or_table(&mut self, name: &[Name]) -> Result<Option<(DescriptorId, ColumnType)>> {

@@ -45,8 +45,6 @@ pub struct Uses {
     pub tables: Vec<TableUse>,
     /// The OIDs and names of functions. Complete only for a user whose privileges are limited.
     pub functions: Vec<(u32, &'static str)>,
-    /// Whether it reads the system column xmin.
-    pub names_xmin: bool,
     /// The parameters whose types were not given.
     pub inferred_params: Vec<super::literals::InferredParam>,
     /// In a read of the past: how old rows could decide about the client's rights.

@@ -107,7 +107,6 @@ impl Binder<'_> {
                 return Err(no_function(&signature(name, &types)).at(pos as usize));
             };
             let chosen = &functions[index];
-            self.note_built_in(chosen.oid, chosen.name);
             self.uses.functions.push((chosen.oid, chosen.name));
             let wanted = resolve_polymorphic(chosen.args, &types)
                 .ok_or_else(|| Error::internal("the chosen window function does not accept the arguments"))?;

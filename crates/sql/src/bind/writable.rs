@@ -220,9 +220,6 @@ impl Binder<'_> {
 .detail("MERGE is not supported for views with INSTEAD OF triggers for some actions but not all.")
 .hint("To enable merging into the view, either provide a full set of INSTEAD OF triggers or drop the existing INSTEAD OF triggers."));
         }
-        if matches!(table.kind, RelationKind::View { .. }) {
-            self.note_recent("statement MERGE for views");
-        }
         Ok(events.first().copied().unwrap_or(TriggerEvent::Delete))
     }
 

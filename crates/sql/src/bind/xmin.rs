@@ -103,7 +103,6 @@ impl Binder<'_> {
             let message = format!("column {shown} does not exist");
             return Err(Error::new(sqlstate::UNDEFINED_COLUMN, message).at(pos as usize));
         };
-        self.uses.names_xmin = true;
         if self.kind_of(&item) == Some(RelationKind::Virtual) {
             let row = self.whole_row(&item);
             self.seen.extend(row.cols.iter().map(|col| (col.id, pos)));

@@ -154,7 +154,6 @@ impl Compiler<'_> {
         if !self.eat("array") && !self.p.is_punct(b'[') {
             return Ok(ty);
         }
-        self.binder.note_recent("arrays of %TYPE and %ROWTYPE");
         while self.p.eat_punct(b'[') {
             if self.p.peek().tok == crate::parse::lexer::Tok::Integer {
                 self.p.next();

@@ -172,9 +172,6 @@ impl<'a> Compiler<'a> {
             if p.peek().tok != Tok::End {
                 return Err(p.error());
             }
-            if let Some(what) = p.recent_syntax {
-                self.binder.note_recent(what);
-            }
             Ok(Parsed::new(statement, text.into(), 0, text.len(), p.max_param))
         });
         let parsed = parsed.map_err(|mut error| {

@@ -125,9 +125,6 @@ impl Compiler<'_> {
             let name = self.p.text(self.p.peek()).to_ascii_uppercase();
             let item =
                 self.choice(DIAGNOSTICS).ok_or_else(|| self.near("unrecognized GET DIAGNOSTICS item"))?;
-            if item == Diagnostic::RoutineOid {
-                self.binder.note_recent("diagnostics item PG_ROUTINE_OID");
-            }
             if item != Diagnostic::Context
                 && is_stacked == matches!(item, Diagnostic::RowCount | Diagnostic::RoutineOid)
             {

@@ -85,18 +85,11 @@ impl Binder<'_> {
         self.find_collation(name)?.ok_or_else(|| missing_collation(name))
     }
 
-    /// The collation of a COLLATE clause. `None` where it has no effect: during an upgrade, and in what an earlier
-    /// release has stored.
-    fn used_collation(&mut self, name: &[Name]) -> Result<Option<Collation>> {
+    /// The collation of a COLLATE clause. `None` where it has no effect: in what an earlier release has stored.
+    pub(super) fn used_collation(&mut self, name: &[Name]) -> Result<Option<Collation>> {
         let found = self.named_collation(name)?;
-        if !self.ctx.session.applies_collation(!found.definition.is_bytewise())
-            || self.semantics == Semantics::Legacy
-            || self.views.ignores_collate
-        {
+        if self.semantics == Semantics::Legacy || self.views.ignores_collate {
             return Ok(None);
-        }
-        if found.definition.builtin_locale().is_some() {
-            self.note_recent("the collation provider builtin");
         }
         if found.schema != system::PG_CATALOG {
             self.note_object(found.id, name, false);
@@ -109,18 +102,10 @@ impl Binder<'_> {
         }
     }
 
-    /// The same for a column or a key, where earlier releases have not even looked the name up.
-    pub(super) fn declared_collation(&mut self, name: &[Name]) -> Result<Option<Collation>> {
-        if self.find_collation(name)?.is_none() && !self.ctx.session.applies_collation(true) {
-            return Ok(None);
-        }
-        self.used_collation(name)
-    }
-
     /// `type COLLATE name`
     pub(crate) fn with_collation(&mut self, ty: ColumnType, name: &[Name]) -> Result<ColumnType> {
         let pos = name.first().map_or(ast::NO_POS, |first| first.pos) as usize;
-        match self.declared_collation(name).map_err(|error| error.at(pos))? {
+        match self.used_collation(name).map_err(|error| error.at(pos))? {
             None => Ok(ty),
             Some(_) if !ty.ty.is_collatable() => Err(not_collatable(ty.ty).at(pos)),
             collation => Ok(ty.collated(collation)),
@@ -133,9 +118,6 @@ impl Binder<'_> {
         let value = self.resolve_unknown(value)?;
         if !value.ty().is_collatable() {
             return Err(not_collatable(value.ty()).at(pos as usize));
-        }
-        if let Some(last) = name.last().filter(|last| !sql_eval::released::has_collation(&last.text)) {
-            self.ctx.session.note_new_feature(&format!("collation {}", last.text));
         }
         Ok(match self.used_collation(name).map_err(|error| error.at(pos as usize))? {
             Some(collation) => calls::collated(value, collation, true),
@@ -180,7 +162,7 @@ impl Binder<'_> {
             // The fields of a record variable get the collations of the result.
             for id in rel.cols() {
                 let own = lowering.of_column(id).collation().filter(|own| !own.is_default());
-                if own.is_some() && self.ctx.session.applies_collation(false) {
+                if own.is_some() {
                     let ty = &mut lowering.cols[id as usize].ty;
                     *ty = ty.collated(own.filter(|own| own.oid() != ty.ty.facts().collation));
                 }
@@ -235,7 +217,7 @@ impl Binder<'_> {
     /// Gives the types of a query's columns their collations, for a table or a view with these columns. `unknown` is
     /// the message for a column that has none.
     pub(super) fn settle_collations(&mut self, rel: &Rel, unknown: fn(&ColMeta) -> String) -> Result<()> {
-        if !self.uses_collations() || !self.ctx.session.applies_collation(false) {
+        if !self.uses_collations() {
             return Ok(());
         }
         let (mut cols, mut ctes) = (self.cols.clone(), self.ctes.clone());

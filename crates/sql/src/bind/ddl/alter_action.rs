@@ -74,10 +74,7 @@ impl Binder<'_> {
             Alter::DropColumn(name, if_exists, cascade) => {
                 drop_column(table, name, *if_exists, *cascade, known, state)?
             }
-            Alter::RenameColumn(name, new) => {
-                self.note_column_name(table, new);
-                rename_column(table, name, new, known)?
-            }
+            Alter::RenameColumn(name, new) => rename_column(table, name, new, known)?,
             Alter::SetDefault(name, default) => {
                 self.set_default(table, name, default.as_ref(), known, state)?
             }
@@ -126,15 +123,6 @@ impl Binder<'_> {
         })
     }
 
-    /// Version 0.2.0 cannot tell a column from a hidden one of the same name.
-    fn note_column_name(&self, table: &TableDescriptor, name: &Name) {
-        if table.columns.iter().any(|c| c.hidden && c.name == name.text.as_str()) {
-            self.ctx
-                .session
-                .note_new_feature(&format!("column name {} in a table without a primary key", name.text));
-        }
-    }
-
     fn add_column(
         &mut self,
         table: &Arc<TableDescriptor>,
@@ -155,7 +143,6 @@ impl Binder<'_> {
         }
         let (ty, _) = self.column_type_of(&def.ty)?;
         if !exists {
-            self.note_column_name(table, &def.name);
             known.push((def.name.text.clone(), ty));
         }
         let (column, mut constraints) =

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::{Auxiliary, AuxiliaryDescriptor, AuxiliaryKind, DescriptorId, RoutineType, SESSION_SCHEMA};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -65,7 +64,6 @@ impl Binder<'_> {
                 return self.alter_auxiliary(statement);
             }
         };
-        self.ctx.session.require_version(Version::RELEASE_0_4, statement.tag())?;
         let schema = match name.kind {
             AuxiliaryKind::Cast | AuxiliaryKind::EventTrigger => None,
             _ => Some(self.new_name(&name.name, false)?.schema),

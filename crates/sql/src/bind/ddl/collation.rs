@@ -91,7 +91,7 @@ impl Binder<'_> {
         for (at, key) in keys.iter().enumerate() {
             let (key, written) = without_collate(&key.expr);
             let value = self.over_row(table, known, key, Clause::IndexExpr)?;
-            let written = written.map(|name| self.declared_collation(name)).transpose();
+            let written = written.map(|name| self.used_collation(name)).transpose();
             let written = written.map_err(without_position)?.flatten();
             if written.is_some() && !value.ty().is_collatable() {
                 return Err(not_collatable(value.ty()));

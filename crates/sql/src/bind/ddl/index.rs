@@ -87,10 +87,10 @@ impl Binder<'_> {
         };
         let mut method = self.index_method(create, &types)?;
         method.collations = self.key_collations(&table.name, &known, &create.keys)?;
-        if hashed.is_some() && self.stores_hashes(create, &types, &method) {
+        if hashed.is_some() && super::index_method::stores_hashes(create, &types, &method) {
             (method.name, method.entries, hashed) =
                 ("hash".to_owned(), catalog::IndexEntries::Inverted, None);
-        } else if hashed.is_some() && self.is_shown_as_hash(create) {
+        } else if hashed.is_some() && super::index_method::is_shown_as_hash(create) {
             method.name = "hash".to_owned();
         }
         Ok(Statement::CreateIndex(Box::new(CreateIndex {

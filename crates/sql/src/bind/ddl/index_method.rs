@@ -1,17 +1,28 @@
 //! USING and the operator classes of CREATE INDEX.
 
-use base::version::Version;
 use catalog::{
     CatalogView, INDEX_METHODS, IndexEntries, IndexMethod, OperatorClass, is_scalar_key, is_vector_method,
 };
 use datum::error::sqlstate;
-use datum::semantics::Semantics;
 use datum::{Error, Result, Type};
 use sql_eval::inverted::TermClass;
 
 use crate::bind::Binder;
 use crate::bind::table::alone;
 use crate::parse::ast;
+
+/// Whether `USING hash (key)` stores hashes, because a B-tree could not hold long values. The forms that PostgreSQL
+/// refuses stay B-trees with buckets.
+pub(super) fn stores_hashes(create: &ast::CreateIndex, types: &[Type], method: &IndexMethod) -> bool {
+    matches!(types, [ty] if ty.len() < 0)
+        && is_shown_as_hash(create)
+        && method.collations.get(0).is_none_or(|collation| collation.is_deterministic())
+}
+
+/// Whether a B-tree with buckets keeps the name `hash`, so that PostgreSQL accepts its definition in a dump.
+pub(super) fn is_shown_as_hash(create: &ast::CreateIndex) -> bool {
+    create.keys.len() == 1 && create.include.is_empty() && check_features("hash", create).is_ok()
+}
 
 impl Binder<'_> {
     /// The method of an index whose keys have these types.
@@ -45,33 +56,8 @@ impl Binder<'_> {
         if is_vector_method(name) {
             method.parameters = super::vector_index::parameters(name, &create.parameters)?;
         }
-        // Nodes of version 0.2.0 cannot write these terms.
-        let is_too_new = self.stored_semantics == Semantics::Legacy && method.has_new_terms(types);
-        method.entries = if is_too_new { IndexEntries::None } else { entries(&method, types) };
+        method.entries = entries(&method, types);
         Ok(method)
-    }
-
-    /// Whether `USING hash (key)` stores hashes, because a B-tree could not hold long values. The forms that PostgreSQL
-    /// refuses stay B-trees with buckets.
-    pub(super) fn stores_hashes(
-        &self,
-        create: &ast::CreateIndex,
-        types: &[Type],
-        method: &IndexMethod,
-    ) -> bool {
-        matches!(types, [ty] if ty.len() < 0)
-            && create.include.is_empty()
-            && check_features("hash", create).is_ok()
-            && method.collations.get(0).is_none_or(|collation| collation.is_deterministic())
-            && self.ctx.session.require_version(Version::RELEASE_0_4, "an index of hashes").is_ok()
-    }
-
-    /// Whether a B-tree with buckets keeps the name `hash`, so that PostgreSQL accepts its definition in a dump.
-    pub(super) fn is_shown_as_hash(&self, create: &ast::CreateIndex) -> bool {
-        create.keys.len() == 1
-            && create.include.is_empty()
-            && check_features("hash", create).is_ok()
-            && self.ctx.session.require_version(Version::RELEASE_0_5, "an index of hashes").is_ok()
     }
 
     /// The class to store for a key: as it is written, or empty for the default.

@@ -32,7 +32,6 @@ impl Binder<'_> {
             query: create.query.clone(),
         };
         let mut binder = Binder::new(self.catalog, self.ctx, self.source.clone());
-        binder.stores_choices = self.stores_choices;
         binder.is_before_version_9 = self.is_before_version_9;
         let Statement::CreateView(view) = binder.create_view(&as_view)? else {
             return Err(Error::internal("CREATE VIEW was bound as another statement"));

@@ -54,7 +54,7 @@ impl Binder<'_> {
         let bound = self.over_policy_row(table, expr);
         let (mentions, bound) = (self.mentions.take().unwrap_or_default(), bound?);
         // A bound row lists the columns of today.
-        if bound.subqueries.is_empty() && !(mentions.has_whole_rows() && self.stores_choices) {
+        if bound.subqueries.is_empty() && !mentions.has_whole_rows() {
             let columns: Vec<_> = table.columns.iter().map(|c| (c.name.as_str().into(), c.ty)).collect();
             let shown = self.bound_text(bound.condition.remap_columns(&|id| id - bound.first), &columns);
             return Ok(datum::semantics::unmarked(&shown.text).to_owned());

@@ -264,9 +264,6 @@ impl Binder<'_> {
             && (parts.len() == 1 || parts[0].text == "pg_catalog")
         {
             if let Some((pseudo, _)) = RoutineType::PSEUDO.iter().find(|(_, known)| name.text == *known) {
-                if *pseudo == RoutineType::EventTrigger {
-                    self.note_recent("type event_trigger");
-                }
                 return Ok(*pseudo);
             }
             match name.text.as_str() {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::generated_names::{choose, joined};
 use catalog::{
     Auxiliary, AuxiliaryDescriptor, AuxiliaryKind, ColumnDescriptor, DescriptorId, RelationKind,
@@ -31,7 +30,6 @@ impl Binder<'_> {
         name: &[Name],
         create: &CreateStatistics,
     ) -> Result<Statement> {
-        self.ctx.session.require_version(Version::RELEASE_0_5, "CREATE STATISTICS")?;
         let table = self.statistics_table(&create.from)?;
         let definition = Auxiliary::Statistics(self.statistics_definition(&table, create)?);
         let (schema, name) = self.statistics_name(name, &table, &create.keys)?;

@@ -362,7 +362,6 @@ impl Binder<'_> {
         let pending = std::mem::take(&mut self.level().pending);
         let sets = std::mem::take(&mut self.level().sets);
         if !sets.is_empty() {
-            self.ctx.session.note_new_feature("set-returning functions in INSERT ... VALUES");
             let input = Box::new(crate::bind::query::project_sets(Rel::unit(), sets, pending));
             let exprs = given.iter().copied().zip(out.into_iter().flatten()).collect();
             return Ok((Rel::Project { input, exprs }, given));

@@ -28,13 +28,6 @@ impl Binder<'_> {
         [old, new]: [ReturnedRow<'_>; 2],
     ) -> Result<()> {
         let Some(aliases) = aliases else { return Ok(()) };
-        // The statement may only name a column `old` or `new`.
-        let is_column = self
-            .level()
-            .items
-            .iter()
-            .flat_map(|item| &item.cols)
-            .any(|col| matches!(col.name.as_str(), "old" | "new"));
         let mut rows = [(&aliases.old, "old", old), (&aliases.new, "new", new)];
         // `NEW AS old` takes that name from the old row.
         rows.sort_by_key(|(alias, ..)| alias.is_none());
@@ -53,9 +46,6 @@ impl Binder<'_> {
             let is_variable =
                 alias.is_none() && !matches!(self.variable_named(std::slice::from_ref(&name)), Ok(None));
             if !is_taken && !is_variable {
-                if !is_column {
-                    self.note_recent("rows OLD and NEW of RETURNING");
-                }
                 let item = self.returned_item(target, &name, row)?;
                 self.level().items.push(ScopeItem { cols_visible: false, ..item });
             }

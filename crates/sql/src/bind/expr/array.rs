@@ -1,6 +1,5 @@
 //! Arrays: ARRAY[…], subscripts, and ANY and ALL over them.
 
-use base::version::Version;
 use datum::builtin::Builtin;
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
@@ -157,8 +156,6 @@ impl Binder<'_> {
             return self.byte_of_name(value, index, pos);
         }
         if let (Some(part), [ast::Subscript::Index(index)]) = (geometric_part(ty), subscripts) {
-            // An older node would evaluate it to NULL.
-            self.ctx.session.require_version(Version::RELEASE_0_4, "a subscript of a geometric value")?;
             let index = Box::new(self.array_subscript(index)?);
             return Ok(Expr::Subscript { array: Box::new(value), index, ty: part });
         }

@@ -128,9 +128,7 @@ impl Binder<'_> {
                     return Ok(column);
                 }
                 let row = ast::Expr { kind: ExprKind::Star(table.to_vec()), pos };
-                let call = self.computed_field(row, last)?.ok_or(missing)?;
-                self.ctx.session.note_new_feature("notation table.function");
-                return Ok(call);
+                return self.computed_field(row, last)?.ok_or(missing);
             }
             // The same for a parameter.
             (Err(missing), [row, last])
@@ -312,7 +310,6 @@ impl Binder<'_> {
     fn cast(&mut self, inner: &ast::Expr, ty: &ast::TypeName, pos: Pos) -> Result<Expr> {
         let is_unknown = matches!(ty.name.as_slice(), [name] if name.text == "unknown") && !ty.array;
         if is_unknown && matches!(inner.kind, ExprKind::String(_) | ExprKind::Null) {
-            self.note_recent("cast to unknown");
             return self.expr(inner);
         }
 

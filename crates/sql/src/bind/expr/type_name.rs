@@ -18,7 +18,7 @@ impl Binder<'_> {
         let base = match ty.name.as_slice() {
             [name] if name.text == "char" => Some(Type::Char),
             [name] => Type::from_name(&name.text),
-            [schema, name] if schema.text == "information_schema" => self.standard_domain(name),
+            [schema, name] if schema.text == "information_schema" => Self::standard_domain(name),
 
             [schema, name] if schema.text == "pg_catalog" => {
                 if name.text == "char" {
@@ -34,12 +34,6 @@ impl Binder<'_> {
             None => self.user_type(&ty.name)?.ok_or_else(missing)?,
         };
         let base = named.ty;
-        if sql_eval::recent::is_type(base) {
-            self.note_recent(&format!("type {base}"));
-        }
-        if !sql_eval::released::has_type(base) {
-            self.ctx.session.note_new_feature(&format!("type {base}"));
-        }
         if named.named_domain().is_some() {
             if !ty.modifiers.is_empty() {
                 let message =

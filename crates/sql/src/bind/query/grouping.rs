@@ -363,14 +363,7 @@ impl Binder<'_> {
         for at in (0..pending.len()).rev() {
             // A key has taken its place.
             if apply_out(&pending[at].kind).is_some_and(|id| repeated.contains(id) && !read.contains(&id)) {
-                let is_ungrouped = |id: ColId| {
-                    from_cols.binary_search(&id).is_ok()
-                        && !keys.iter().any(|(_, key)| matches!(key, Expr::Column(own, _) if *own == id))
-                        && self.determining_key(id, &common).is_none()
-                };
-                if pending.remove(at).reads().into_iter().any(is_ungrouped) {
-                    self.ctx.session.note_new_feature("repetition of a subquery of GROUP BY");
-                }
+                pending.remove(at);
                 continue;
             }
             let p = &mut pending[at];

@@ -15,7 +15,6 @@ use crate::parse::ast::{Arg, ExprKind, FunctionCall, JsonSyntax, Name, Pos};
 impl Binder<'_> {
     /// A construct of SQL/JSON in an expression.
     pub(super) fn json_call(&mut self, call: &FunctionCall, syntax: &JsonSyntax, pos: Pos) -> Result<Expr> {
-        self.note_recent("functions of SQL/JSON");
         let form = syntax.clauses.form;
         let returning = self.json_returning(syntax)?;
         match form {
