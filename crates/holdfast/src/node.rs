@@ -7,9 +7,8 @@ use admin_api::pb::{GetStatusResponse, Node, NodeState};
 use admin_api::{Client, Error};
 use anyhow::{Result, anyhow};
 use base::env::Env;
-use base::version::Version;
 use security::net::Mutual;
-use server::membership::admin::{self, AdminError};
+use server::membership::admin;
 use server::membership::join_service::{Answer, Question};
 
 use crate::cluster_version;
@@ -60,22 +59,9 @@ fn state(node: &Node) -> &'static str {
 }
 
 async fn status(options: &NodeOptions) -> Result<()> {
-    match options.status().await {
-        Ok(status) => {
-            show_placement(&status);
-            base::outln!("\n{}", cluster_version::describe(&status.version_report()).join("\n"));
-        }
-        Err(error) if matches!(error.downcast_ref(), Some(AdminError::TooOld { .. })) => {
-            let nodes = options.nodes().await?;
-            show_placement(&GetStatusResponse { nodes, ..GetStatusResponse::default() });
-            base::outln!(
-                "\n{} has a binary of version {}, which reports no more",
-                options.rpc_addr,
-                Version::INITIAL
-            );
-        }
-        Err(error) => return Err(error),
-    }
+    let status = options.status().await?;
+    show_placement(&status);
+    base::outln!("\n{}", cluster_version::describe(&status.version_report()).join("\n"));
     Ok(())
 }
 

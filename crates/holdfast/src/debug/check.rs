@@ -7,7 +7,6 @@ use anyhow::{Result, bail};
 use base::Key;
 use base::outln;
 use clap::{Args, ValueEnum};
-use server::membership::admin::AdminError;
 use server::repair::{RepairAnswer, RepairQuestion};
 
 use super::{ask_repair, unexpected};
@@ -105,12 +104,9 @@ async fn check_tables(options: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Res
 
 /// Lists the objects that keep the meaning of version 0.2.0. They are consistent, so the exit status does not change.
 async fn list_legacy_objects(node: &NodeOptions) -> Result<()> {
-    let objects = match ask_repair(node, RepairQuestion::LegacyObjects, LIST_WITHIN).await {
-        Ok(RepairAnswer::LegacyObjects(objects)) => objects,
-        Ok(_) => return Err(unexpected(&node.rpc_addr)),
-        // That node knows only one meaning.
-        Err(error) if matches!(error.downcast_ref(), Some(AdminError::TooOld { .. })) => return Ok(()),
-        Err(error) => return Err(error),
+    let RepairAnswer::LegacyObjects(objects) = ask_repair(node, RepairQuestion::LegacyObjects, LIST_WITHIN).await?
+    else {
+        return Err(unexpected(&node.rpc_addr));
     };
     for (object, rebuild) in &objects {
         outln!("{object} keeps the meaning of version 0.2.0; to rebuild it:");
@@ -118,7 +114,7 @@ async fn list_legacy_objects(node: &NodeOptions) -> Result<()> {
     }
     if !objects.is_empty() {
         outln!(
-            "objects with the meaning of version 0.2.0: {}; rebuild them at cluster version 6",
+            "objects with the meaning of version 0.2.0: {}",
             objects.len()
         );
     }

@@ -112,7 +112,7 @@ impl Source<'_> {
         }
     }
 
-    /// All nodes as this one sees them. Older releases know these questions too.
+    /// All nodes as this one sees them.
     async fn peers(&self) -> Result<String, Gap> {
         let (nodes, versions, placement) =
             join3(self.ask(Question::Nodes), self.ask(Question::Versions), self.ask(Question::Placement))
