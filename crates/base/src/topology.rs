@@ -124,11 +124,6 @@ impl Topology {
         }
     }
 
-    /// Notes that the locality of a node is unknown.
-    pub fn forget_locality(&self, node: NodeId) {
-        self.0.nodes.write().remove(&node);
-    }
-
     /// Notes the round trip to a node.
     pub fn set_round_trip(&self, node: NodeId, round_trip: Duration) {
         if let Some(peer) = self.0.nodes.write().get_mut(&node).filter(|peer| peer.is_far) {
@@ -166,7 +161,5 @@ mod tests {
         topology.set_locality(node, &zone);
         assert_eq!(topology.locality_of(node), Some(zone));
         assert!(!topology.is_near(node) && !topology.is_far(node) && topology.is_near(NodeId(2)));
-        topology.forget_locality(node);
-        assert_eq!(topology.locality_of(node), None);
     }
 }

@@ -1,7 +1,8 @@
 //! [`Version`] numbers the messages and formats of releases. [`ClusterVersion`] says which of them a node may use.
 //!
-//! A binary reads everything from [`Version::OLDEST`] to [`Version::NEWEST`]. It writes a format only when the cluster
-//! version allows it: then no node of an older binary can take part in the cluster any more.
+//! A binary reads what any release has stored, and runs at the cluster versions from [`Version::OLDEST`] to
+//! [`Version::NEWEST`]. It writes a format only when the cluster version allows it: then
+//! no node of an older binary can take part in the cluster any more.
 //!
 //! Nodes learn a new cluster version at slightly different times. So check it where a new format is *created*. Code
 //! that *reads* must accept every format, whatever the cluster version of its node is.
@@ -33,8 +34,9 @@ impl Version {
     /// What version 0.6.0 adds. `docs/operate/upgrade.md` lists it.
     pub const RELEASE_0_6: Version = Version(9);
 
-    /// The oldest cluster version at which this binary runs.
-    pub const OLDEST: Version = Version::INITIAL;
+    /// The oldest cluster version at which this binary runs. A node that has stored an older one raises it before it
+    /// opens its replicas (`server::membership::full_stop`).
+    pub const OLDEST: Version = Version::RELEASE_0_5;
     /// The newest version that this binary knows.
     pub const NEWEST: Version = Version::RELEASE_0_6;
 }
@@ -103,13 +105,13 @@ mod tests {
 
     #[test]
     fn all_clones_see_a_raised_version_and_it_never_decreases() {
-        let version = ClusterVersion::new(Version::INITIAL);
+        let version = ClusterVersion::new(Version(8));
         let clone = version.clone();
-        let refused = clone.require(Version::PLACEMENT, "USING HASH").expect_err("not active");
-        assert_eq!(refused.to_string(), "USING HASH needs cluster version 5, and the cluster has version 4");
-        version.raise(Version::PLACEMENT);
-        version.raise(Version::INITIAL);
-        assert!(clone.is_active(Version::INITIAL) && clone.is_active(Version::PLACEMENT));
-        assert!(!clone.is_active(Version(6)));
+        let refused = clone.require(Version(9), "this feature").expect_err("not active");
+        assert_eq!(refused.to_string(), "this feature needs cluster version 9, and the cluster has version 8");
+        version.raise(Version(9));
+        version.raise(Version(8));
+        assert!(clone.is_active(Version(8)) && clone.is_active(Version(9)));
+        assert!(!clone.is_active(Version(10)));
     }
 }

@@ -96,13 +96,15 @@ impl DataDir {
             Err(e) => bail!("cannot read {shown}/IDENTITY: {}", cause(&e)),
         };
         let dir = DataDir { path: path.to_owned(), recorded, version, _lock: lock };
-        dir.make_private();
+        if !dir.may_need_full_stop() {
+            dir.make_private();
+        }
         Ok(dir)
     }
 
     /// Keeps other users out. The root of a volume may belong to another user, as in a pod, so the folder with the
     /// data has its own protection. It and the temporary one are also created that way.
-    fn make_private(&self) {
+    pub fn make_private(&self) {
         let of_root = restrict_to_owner(&self.path);
         if let (Err(_), Err(error)) = (of_root, restrict_to_owner(&self.engine()))
             && error.kind() != ErrorKind::NotFound
@@ -128,6 +130,12 @@ impl DataDir {
     /// Whether a node has completed its first start here, according to `IDENTITY`. Then the engine's files must exist.
     pub fn was_used(&self) -> bool {
         self.recorded != IdentityFile::Missing
+    }
+
+    /// Whether the engine may have a cluster version at which this binary does not run. Then nothing may be written
+    /// until all members have the binary (FS1). `IDENTITY` can lag behind the engine.
+    pub fn may_need_full_stop(&self) -> bool {
+        self.version < Version::OLDEST && self.engine().exists()
     }
 
     /// Whether the directory contains no data.
@@ -517,7 +525,7 @@ mod tests {
             "holdfast data directory, format 1",
             "the first release reads only this"
         );
-        set(Version::PLACEMENT);
+        set(Version(5));
         assert_eq!(title().unwrap(), "holdfast data directory, format 1, cluster version 5");
         assert_eq!(DataDir::open(dir.path()).unwrap().identity(), Some(identity));
         set(Version(99));

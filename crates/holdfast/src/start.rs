@@ -151,7 +151,11 @@ impl NodeSettings {
         }
         let hold_version = options.hold_version.map(Version);
         if hold_version.is_some_and(|hold| hold < Version::OLDEST) {
-            return Err(wrong(&format!("--hold-version must be at least {}", Version::OLDEST)));
+            return Err(wrong(&format!(
+                "--hold-version must be at least {}: this binary runs at no older cluster version. To keep the way back \
+                 to an older one open, upgrade to release 0.5.0 first",
+                Version::OLDEST
+            )));
         }
         let max_offset = options.max_offset.as_deref().map(|t| duration("max-offset", t)).transpose()?;
         let step_wait =
@@ -255,7 +259,6 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let entry = external.and_then(|dir| external_io::entry_of_data_dir(dir, &settings.data_dir));
     let guests: Vec<PathBuf> = settings.audit_file.clone().into_iter().chain(entry).collect();
     let mut dir = DataDir::open_beside(&settings.data_dir, &guests)?;
-    external.into_iter().for_each(external_io::create_dir);
     // Before anything is written to the directory.
     settings.encryption.check(&dir)?;
     let options = storage_rocks::Options {
@@ -274,6 +277,16 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     // Before the engines, whose recovery may take long: probes must get an answer meanwhile.
     let listening = Listening::open(env.clone(), config(&env, &settings, &dir, telemetry).await?).await;
     let mut listening = listening.map_err(|e| anyhow!("{e}"))?;
+    listening.set_admin_api(admin_api::serve);
+    if dir.may_need_full_stop() {
+        tokio::select! {
+            waited = await_members(&mut listening, &dir, &options) => waited?,
+            _ = terminate.recv() => return Ok(()),
+            _ = interrupt.recv() => return Ok(()),
+        }
+        dir.make_private();
+    }
+    external.into_iter().for_each(external_io::create_dir);
     let (rocks, supervision) = Supervision::open(&env, &dir, &options).await?;
     let stored = server::membership::identity::load(&rocks.log)
         .with_context(|| format!("data directory {}", settings.data_dir.display()))?;
@@ -289,7 +302,6 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         dir.identity().map(|Identity { cluster, node }| server::Identity { cluster, node, founders: 1 });
     report_start(&settings, known.is_none());
     listening.set_identity(known);
-    listening.set_admin_api(admin_api::serve);
     listening.set_pages(web_console::router);
     dir.empty_temporary()?;
     if settings.history_bytes == 0 {
@@ -417,6 +429,21 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     drained.map_err(|e| anyhow!("the node did not stop cleanly: {e}"))?;
     drop(rocks);
     Ok(())
+}
+
+/// Waits, without a write to the directory, if its cluster version needs an upgrade by a full stop.
+async fn await_members(listening: &mut Listening, dir: &DataDir, options: &storage_rocks::Options) -> Result<()> {
+    match storage_rocks::read_node_state(&dir.engine(), options) {
+        Ok(log) => {
+            let waited = listening.await_members(&log).await;
+            waited.with_context(|| format!("data directory {}", dir.engine().display()))
+        }
+        Err(error) => {
+            // Opening the engines repairs this or reports it. The start waits for the members after that too.
+            tracing::info!(%error, "cannot read the cluster version without opening the engines");
+            Ok(())
+        }
+    }
 }
 
 /// Resolves when a node that stops waits no longer for the quorums of its ranges.

@@ -6,7 +6,6 @@
 
 use std::io;
 
-use base::version::Version;
 use proto::wire::message::{decode, encode};
 use serde::{Deserialize, Serialize};
 
@@ -35,10 +34,6 @@ pub struct Condition {
 }
 
 impl Condition {
-    /// The first version whose pongs carry a condition. To an older node, a node that has withdrawn is one that
-    /// refuses connections.
-    pub(crate) const SINCE: Version = Version::RELEASE_0_5;
-
     /// Why the node is sick, as the end of a sentence about it. `None` if it can write.
     pub fn sickness(self) -> Option<&'static str> {
         match self.trouble? {
@@ -55,9 +50,9 @@ impl Condition {
     }
 
     /// The body of a pong: the physical clock, and then the condition unless the node is healthy.
-    pub(crate) fn to_pong(self, physical: u64, version: Version) -> Vec<u8> {
+    pub(crate) fn to_pong(self, physical: u64) -> Vec<u8> {
         let mut body = physical.to_be_bytes().to_vec();
-        if self != Condition::default() && version >= Condition::SINCE {
+        if self != Condition::default() {
             body.extend(encode(&self));
         }
         body
@@ -78,14 +73,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pong_keeps_its_bytes_and_an_older_node_gets_only_the_clock() {
+    fn a_pong_keeps_its_bytes() {
         let full = Condition { trouble: Some(Trouble::Full), is_withdrawn: true };
         let clock = [0, 0, 0, 0, 0, 0, 0, 9];
-        let pong = full.to_pong(9, Version::RELEASE_0_5);
+        let pong = full.to_pong(9);
         assert_eq!(pong, [&clock[..], &[1, 2, 1]].concat());
         assert_eq!(Condition::from_pong(&pong).unwrap(), (full, 9));
-        assert_eq!(full.to_pong(9, Version::RELEASE_0_4), clock);
-        assert_eq!(Condition::default().to_pong(9, Version::RELEASE_0_5), clock);
+        assert_eq!(Condition::default().to_pong(9), clock);
         assert_eq!(Condition::from_pong(&clock).unwrap(), (Condition::default(), 9));
         assert!(Condition::from_pong(&clock[1..]).is_err());
     }

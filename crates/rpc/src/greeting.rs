@@ -1,21 +1,23 @@
 //! The greeting: the first packet in each direction of a connection.
 //!
 //! ```text
-//!   frame 1   Hello      all releases. `protocol` is the sender's minimum version
-//!   frame 2   Versions   absent from a node of the first release, which also ignores it
-//!   frame 3   max_offset absent from a node before version 6, which also ignores it
-//!   frame 4   locality   since version 8, and from a node of version 7 with a region. Older nodes ignore it
-//!   frame 5   flags      since version 8. Older nodes ignore it
+//!   frame 1   Hello      `protocol` is the sender's minimum version
+//!   frame 2   Versions
+//!   frame 3   max_offset
+//!   frame 4   locality
+//!   frame 5   flags
+//!   frame 6   for_pings  only if it is true
 //! ```
 //!
 //! Two nodes exchange it before they have agreed on a version, so these frames never change. A later release may
-//! add frames of the kind `Hello`, which this one ignores.
+//! add frames of the kind `Hello`, which this one ignores. A binary before version 8 sends fewer, and is refused.
 
 use std::io;
 use std::time::Duration;
 
 use base::version::Version;
 use proto::wire::message::{decode, encode};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::node_directory::NodeEntry;
@@ -25,7 +27,7 @@ use crate::versions::Versions;
 /// Who the sender is, and what it knows.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Hello {
-    /// The oldest version that the sender speaks. A node of the first release accepts only its own.
+    /// The oldest version that the sender speaks.
     pub protocol: Version,
     pub cluster: u128,
     pub me: NodeEntry,
@@ -38,11 +40,11 @@ pub(crate) struct Hello {
 pub(crate) struct Greeting {
     pub hello: Hello,
     pub versions: Versions,
-    /// The sender's `--max-offset`, if it tells it.
+    /// The sender's `--max-offset`.
     pub max_offset: Option<Duration>,
-    /// The sender's `--locality`, if it tells it.
-    pub locality: Option<Vec<(String, String)>>,
-    /// The sender's [`Parts::flags`](crate::Parts::flags), if it tells them.
+    /// The sender's `--locality`.
+    pub locality: Vec<(String, String)>,
+    /// The sender's [`Parts::flags`](crate::Parts::flags).
     pub flags: Vec<(String, String)>,
     /// The sender has withdrawn, so this connection carries only pings.
     pub for_pings: bool,
@@ -52,10 +54,8 @@ impl Greeting {
     /// The packet. For `remembered`, see [`packet::greeting`].
     pub fn to_packet(&self, remembered: u64) -> Vec<u8> {
         let mut frames = vec![encode(&self.hello), encode(&self.versions), encode(&self.max_offset)];
-        if let Some(locality) = &self.locality {
-            frames.extend([encode(locality), encode(&self.flags)]);
-            frames.extend(self.for_pings.then(|| encode(&true)));
-        }
+        frames.extend([encode(&self.locality), encode(&self.flags)]);
+        frames.extend(self.for_pings.then(|| encode(&true)));
         packet::greeting(Kind::Hello, &frames.iter().map(Vec::as_slice).collect::<Vec<_>>(), remembered)
     }
 
@@ -64,25 +64,14 @@ impl Greeting {
         match frames {
             [Frame { kind: Kind::Hello, body, .. }, rest @ ..] => {
                 let hello: Hello = decode(body).map_err(io::Error::other)?;
-                let versions = match rest.first() {
-                    Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
-                    None => Versions::only(hello.protocol),
-                };
-                let max_offset = match rest.get(1) {
-                    Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
-                    None => None,
-                };
-                let locality =
-                    rest.get(2).map(|frame| decode(&frame.body)).transpose().map_err(io::Error::other)?;
-                let flags = match rest.get(3) {
-                    Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
-                    None => Vec::new(),
-                };
-                let for_pings = match rest.get(4) {
-                    Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
-                    None => false,
-                };
-                Ok(Greeting { hello, versions, max_offset, locality, flags, for_pings })
+                Ok(Greeting {
+                    versions: decode_frame(rest, 0)?.unwrap_or(Versions::only(hello.protocol)),
+                    max_offset: decode_frame(rest, 1)?.unwrap_or_default(),
+                    locality: decode_frame(rest, 2)?.unwrap_or_default(),
+                    flags: decode_frame(rest, 3)?.unwrap_or_default(),
+                    for_pings: decode_frame(rest, 4)?.unwrap_or_default(),
+                    hello,
+                })
             }
             [Frame { kind: Kind::Refusal, body, .. }, ..] => {
                 let why = String::from_utf8_lossy(body).into_owned();
@@ -91,6 +80,10 @@ impl Greeting {
             _ => Err(malformed("no greeting")),
         }
     }
+}
+
+fn decode_frame<T: DeserializeOwned>(frames: &[Frame], index: usize) -> io::Result<Option<T>> {
+    frames.get(index).map(|frame| decode(&frame.body).map_err(io::Error::other)).transpose()
 }
 
 #[cfg(test)]
@@ -111,7 +104,7 @@ mod tests {
         recorded.check("versions", decode::<Versions>, encode);
         for line in recorded.take("packet") {
             let (clock, frames) = packet::read(&mut &line.bytes[..]).await.expect("a packet");
-            let outbox = Outbox::new(Version::INITIAL);
+            let outbox = Outbox::new();
             frames.iter().for_each(|frame| outbox.push(frame.kind, frame.id, &frame.body));
             let mut again = outbox.take().await;
             seal(&mut again, clock);
@@ -123,7 +116,6 @@ mod tests {
             let (_, frames) = packet::read(&mut &line.bytes[..]).await.expect("a packet");
             let greeting = Greeting::from_frames(&frames).expect("a greeting");
             assert_eq!(greeting.versions, Versions::only(Version::INITIAL));
-            // The first release reads the first frame, and refuses a packet with a kind that it does not know.
             let (_, ours) = packet::read(&mut &greeting.to_packet(0)[..]).await.expect("a packet");
             assert_eq!((&ours[0], ours[1].kind), (&frames[0], Kind::Hello));
         }
@@ -137,20 +129,15 @@ mod tests {
             hello: Hello { protocol: Version::INITIAL, cluster: 1, me, physical: 1, directory: Vec::new() },
             versions: Versions::only(Version::INITIAL),
             max_offset: Some(Duration::new(2, 3)),
-            locality: Some(pairs("z", "a")),
+            locality: pairs("z", "a"),
             flags: pairs("f", "1"),
             for_pings: true,
         };
         let (_, frames) = packet::read(&mut &greeting.to_packet(0)[..]).await.expect("a packet");
         let later: Vec<&[u8]> = frames[2..].iter().map(|frame| &frame.body[..]).collect();
         assert_eq!(later, [&[1, 2, 3][..], &[1, 1, b'z', 1, b'a'], &[1, 1, b'f', 1, b'1'], &[1]]);
-        let told = |count: usize| {
-            let read = Greeting::from_frames(&frames[..count]).expect("a greeting");
-            (read.locality, read.flags)
-        };
-        assert_eq!(told(3), (None, Vec::new()));
-        assert_eq!(told(4), (Some(pairs("z", "a")), Vec::new()));
-        assert_eq!(told(5), (Some(pairs("z", "a")), pairs("f", "1")));
+        let read = Greeting::from_frames(&frames).expect("a greeting");
+        assert_eq!((read.max_offset, read.locality, read.flags), (greeting.max_offset, greeting.locality, greeting.flags));
         let for_pings = |count: usize| Greeting::from_frames(&frames[..count]).expect("a greeting").for_pings;
         assert_eq!((for_pings(5), for_pings(6)), (false, true));
     }

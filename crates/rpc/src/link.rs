@@ -116,7 +116,7 @@ impl Drop for Call<'_> {
 impl Conn {
     fn new(version: Version, there: Versions, process: ProcessId) -> Conn {
         let (callers, round_trips, next, waiting, bulk) = Default::default();
-        let outbox = Outbox::new(version);
+        let outbox = Outbox::new();
         Conn {
             version,
             there: Mutex::new(there),

@@ -27,7 +27,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// calls. All connections are `pending` except those of nodes, so idle ones cannot keep a node out.
 pub async fn serve(
     env: Env,
-    mut listener: Box<dyn Listener>,
+    listener: &mut dyn Listener,
     pending: Pending,
     admin: Arc<dyn Admin>,
     network: watch::Receiver<Option<Network>>,

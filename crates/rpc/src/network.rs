@@ -215,7 +215,7 @@ impl Shared {
             physical: self.clock.physical(),
             directory: self.directory.all(),
         };
-        let (locality, flags) = (Some(self.env.topology().locality().to_vec()), self.flags.clone());
+        let (locality, flags) = (self.env.topology().locality().to_vec(), self.flags.clone());
         let max_offset = Some(self.clock.max_offset());
         Greeting { hello, versions, max_offset, locality, flags, for_pings: self.is_withdrawn() }
     }
@@ -238,10 +238,7 @@ impl Shared {
         if self.directory.is_removed(hello.me.node) {
             return Err(removal(hello.me.node));
         }
-        match locality {
-            Some(locality) => self.env.topology().set_locality(hello.me.node, &locality),
-            None => self.env.topology().forget_locality(hello.me.node),
-        }
+        self.env.topology().set_locality(hello.me.node, &locality);
         self.learn(hello.directory);
         // A node that was given up is listed again only when it takes part.
         if for_pings {
@@ -280,8 +277,7 @@ impl Shared {
         }
     }
 
-    /// The version of a connection with another node. A refusal is logged here too, once for each run of that node,
-    /// because a node of the first release does not log it.
+    /// The version of a connection with another node. A refusal is logged here too, once for each run of that node.
     fn negotiate(&self, other: &NodeEntry, there: Versions) -> Result<Version, String> {
         let here = *self.versions.borrow();
         here.negotiate(self.me.node, other.node, there).inspect_err(|why| {
@@ -514,7 +510,7 @@ impl Network {
 
     /// [`Network::call`] for a message that needs little CPU time. All such messages that wait for a node travel in one
     /// frame, and so do their answers. Each has its own outcome, and none waits for another. `frames` counts the
-    /// frames. A node before version 7 gets one for each message.
+    /// frames.
     ///
     /// # Errors
     /// See [`CallError`].
@@ -542,7 +538,7 @@ impl Network {
     }
 
     fn batching_conn(&self, to: NodeId, since: Version) -> Option<Arc<Conn>> {
-        self.usable_conn(to).filter(|conn| conn.version >= since.max(Version::RELEASE_0_4))
+        self.usable_conn(to).filter(|conn| conn.version >= since)
     }
 
     /// The shortest round trip of the last pings to a node. `None` without a connection of at least this version.
@@ -783,10 +779,7 @@ impl Network {
         let (_, frames) = greeting.await??;
         let greeting = Greeting::from_frames(&frames)?;
         let (is_withdrawn, only_pings) = (shared.is_withdrawn(), greeting.for_pings);
-        let checked = shared.check_greeting(greeting).and_then(|(from, version)| {
-            shared.refusal_while_withdrawn(version).map_or(Ok((from, version)), Err)
-        });
-        let (from, version) = match checked {
+        let (from, version) = match shared.check_greeting(greeting) {
             Ok(checked) => checked,
             Err(why) => {
                 stream.write_all(&packet::greeting(Kind::Refusal, &[why.as_bytes()], 0)).await?;
@@ -811,11 +804,11 @@ impl Network {
         tokio::time::timeout(shared.timing.silent_max, greeting).await?.map_err(io::Error::other)?;
         // The versions of a node do not change any more once its newest one is active.
         let may_change = answer.versions.active < answer.versions.newest;
-        let versions = (may_change && version > Version::INITIAL).then_some(versions);
+        let versions = may_change.then_some(versions);
         // SN6. A node without such a connection is mute, and RE2 does not count it as live either.
         let carries_calls = !only_pings || crate::planted::on(crate::planted::Bug::WithdrawnNodeIsLive);
         let _incoming = carries_calls.then(|| shared.routes.accept(from.node));
-        let caller = Caller { entry: &from, version, latest, for_pings: is_withdrawn || only_pings };
+        let caller = Caller { entry: &from, latest, for_pings: is_withdrawn || only_pings };
         let serving = crate::server_conn::run(shared.clone(), caller, versions, stream);
         tokio::select! {
             biased;

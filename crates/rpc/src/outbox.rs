@@ -8,13 +8,11 @@
 //! ```
 //!
 //! So a large message delays neither small frames nor other large messages for long. Messages can overtake each other,
-//! which they also do at the receiver, where each call has its own task. A node before version 7 knows no fragments,
-//! and gets each large message in one packet.
+//! which they also do at the receiver, where each call has its own task.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use base::version::Version;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -46,14 +44,12 @@ struct Queues {
     batch: Vec<u8>,
     /// The unsent rest of each large message.
     large: VecDeque<Frame>,
-    /// `None` if the other node knows no fragments.
-    window: Option<SendWindow>,
+    window: SendWindow,
 }
 
 impl Outbox {
-    /// The outbox of a connection of this version.
-    pub fn new(version: Version) -> Outbox {
-        let window = (version >= Version::RELEASE_0_4).then(|| SendWindow::new(Instant::now()));
+    pub fn new() -> Outbox {
+        let window = SendWindow::new(Instant::now());
         let queues = Queues { packet: Vec::new(), batch: Vec::new(), large: VecDeque::new(), window };
         Outbox { queues: Mutex::new(queues), changed: Notify::new(), is_compressed: AtomicBool::new(false) }
     }
@@ -112,9 +108,7 @@ impl Outbox {
     pub fn acknowledged(&self) {
         let mut queues = self.queues.lock();
         let has_more = !queues.large.is_empty();
-        if let Some(window) = &mut queues.window {
-            window.acknowledged(has_more, Instant::now());
-        }
+        queues.window.acknowledged(has_more, Instant::now());
         drop(queues);
         if has_more {
             self.changed.notify_one();
@@ -158,8 +152,7 @@ impl Queues {
 
     /// The next frame of a large message, if one may be sent.
     fn next_large(&mut self) -> Option<Frame> {
-        let Some(window) = &mut self.window else { return self.large.pop_front() };
-        if !window.is_open() {
+        if !self.window.is_open() {
             return None;
         }
         let mut message = self.large.pop_front()?;
@@ -173,7 +166,7 @@ impl Queues {
             self.large.push_back(message);
             Frame { kind: Kind::Fragment, id, body }
         };
-        window.sent(frame.body.len(), Instant::now());
+        self.window.sent(frame.body.len(), Instant::now());
         Some(frame)
     }
 }
@@ -199,7 +192,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_large_message_holds_up_no_other() {
-        let outbox = Outbox::new(Version::RELEASE_0_4);
+        let outbox = Outbox::new();
         outbox.push_message(Kind::Call, 1, vec![0u8; 8 << 20]);
         outbox.push_message(Kind::Call, 2, vec![0u8; 20_000]);
         let first = drain(&outbox).await;
@@ -216,20 +209,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_batch_has_the_small_calls_and_precedes_their_cancellation() {
-        let outbox = Outbox::new(Version::RELEASE_0_4);
+        let outbox = Outbox::new();
         assert!(outbox.push_batched(Kind::Call, 1, b"first"));
         assert!(outbox.push_batched(Kind::Call, 2, &b"large".repeat(4000)));
         assert!(!outbox.push_batched(Kind::Call, 3, b"second"));
         outbox.withdraw(3);
         outbox.push(Kind::Cancel, 3, &[]);
         assert_eq!(drain(&outbox).await, [(Kind::Batch, 0), (Kind::Cancel, 3), (Kind::LastFragment, 2)]);
-    }
-
-    #[tokio::test]
-    async fn an_older_node_gets_no_fragments() {
-        let outbox = Outbox::new(Version::RELEASE_0_3);
-        outbox.push_message(Kind::Answer, 1, vec![0u8; 2 << 20]);
-        outbox.push_message(Kind::Answer, 2, vec![0u8; 2 << 20]);
-        assert_eq!(drain(&outbox).await, [(Kind::Answer, 1), (Kind::Answer, 2)]);
     }
 }

@@ -23,7 +23,7 @@ const HEAD: usize = 8;
 const CLOCK: usize = Timestamp::ENCODED_LEN;
 const FRAME_HEAD: usize = 13;
 
-/// The body of a ping that asks for frames of the kind [`Kind::Callers`]. Older nodes ignore it.
+/// The body of a ping that asks for frames of the kind [`Kind::Callers`].
 pub(crate) const ASK_FOR_CALLERS: &[u8] = &[1];
 /// The body of a ping that asks for frames of the kind [`Kind::Compressed`].
 pub(crate) const ASK_FOR_COMPRESSION: &[u8] = &[2];
@@ -48,27 +48,26 @@ pub(crate) enum Kind {
     Cancel = 5,
     /// Asks for the physical clock. The id is the sender's physical clock.
     Ping = 6,
-    /// The answer to a ping: the physical clock of the other side, and since version 8 its [`crate::Condition`].
+    /// The answer to a ping: the physical clock of the other side, and its [`crate::Condition`].
     Pong = 7,
     /// Addresses of nodes.
     NodeDirectory = 8,
-    /// The versions of the sender have changed. Not for nodes of the first release.
+    /// The versions of the sender have changed.
     Versions = 9,
     /// The nodes that have a connection to the sender. Only after [`ASK_FOR_CALLERS`].
     Callers = 10,
-    /// The next bytes of a large call, or in the other direction of a large answer. Since version 7.
+    /// The next bytes of a large call, or in the other direction of a large answer.
     Fragment = 11,
     /// The bytes that complete such a message.
     LastFragment = 12,
     /// Acknowledges one fragment of either kind.
     FragmentAck = 13,
     /// Its body is a sequence of frames: calls and posts, or in the other direction answers. One task handles all calls,
-    /// and answers each as soon as it ends. Since version 7.
+    /// and answers each as soon as it ends.
     Batch = 14,
     /// A message without an answer. Only in a batch.
     Post = 15,
     /// The only frame of its packet. Its body is a sequence of frames, compressed by zstd, and its id is their length.
-    /// Since version 7.
     Compressed = 16,
 }
 

@@ -7,7 +7,6 @@ use std::sync::{Arc, Weak};
 use base::env::Stream;
 use base::interrupt::{self, Interrupt};
 use base::map::HashMap;
-use base::version::Version;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::future::{AbortHandle, abortable};
@@ -67,8 +66,6 @@ impl Drop for PanicGuard {
 /// The other end of a connection.
 pub(crate) struct Caller<'c> {
     pub entry: &'c NodeEntry,
-    /// The version on which both nodes have agreed.
-    pub version: Version,
     /// The greatest reading of its clock.
     pub latest: Arc<AtomicU64>,
     /// One of the two nodes has withdrawn, so only pings are answered.
@@ -91,7 +88,7 @@ pub(crate) async fn run(
     stream: Stream,
 ) -> io::Result<()> {
     let (input, output) = tokio::io::split(stream);
-    let outbox = Arc::new(Outbox::new(from.version));
+    let outbox = Arc::new(Outbox::new());
     let mut changes = shared.directory.watch();
     let telling = async {
         // `shared` owns the sender, so this never fails.
@@ -204,7 +201,7 @@ async fn receive(
                     } else if frame.body == ASK_FOR_COMPRESSION {
                         outbox.compress();
                     }
-                    let pong = shared.condition.borrow().to_pong(shared.clock.physical(), from.version);
+                    let pong = shared.condition.borrow().to_pong(shared.clock.physical());
                     outbox.push(Kind::Pong, frame.id, &pong);
                 }
                 Kind::NodeDirectory => shared.learn(decode(&frame.body).map_err(io::Error::other)?),

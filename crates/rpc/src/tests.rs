@@ -120,7 +120,7 @@ impl Node {
     ) -> Node {
         let wall = wall.clone();
         let clock = Clock::in_memory(Arc::new(move || wall.load(Ordering::SeqCst)), MAX_OFFSET);
-        Node::start_with(clock, node, runs, cluster, known, Versions::at(Version::INITIAL)).await
+        Node::start_with(clock, node, runs, cluster, known, Versions::at(Version::OLDEST)).await
     }
 
     /// A node whose binary has these versions.
@@ -176,7 +176,10 @@ impl Node {
         });
         let open = watch::Sender::new(Some(network.clone())).subscribe();
         let serving =
-            tokio::spawn(serve(env.clone(), listener, Default::default(), echo.clone(), open, stop.clone()));
+            tokio::spawn({
+            let (env, echo, stop, mut listener) = (env.clone(), echo.clone(), stop.clone(), listener);
+            async move { serve(env, &mut *listener, Default::default(), echo, open, stop).await }
+        });
         Node { env, addr, network, echo, clock, stop, serving }
     }
 
@@ -184,7 +187,7 @@ impl Node {
     async fn call(&self, to: u64, message: &[u8]) -> String {
         let calling = async {
             loop {
-                match self.network.call(NodeId(to), Version::INITIAL, message).await {
+                match self.network.call(NodeId(to), Version::OLDEST, message).await {
                     Ok(answer) => return String::from_utf8_lossy(&answer).into_owned(),
                     Err(_) => tokio::task::yield_now().await,
                 }
@@ -224,7 +227,7 @@ async fn nodes_find_each_other_and_update_their_clocks() {
         tokio::task::yield_now().await;
     }
     assert_eq!(
-        first.network.call(NodeId(2), Version::INITIAL, b"x").await,
+        first.network.call(NodeId(2), Version::OLDEST, b"x").await,
         Err(CallError::NotSent(NodeId(2)))
     );
     assert!(first.network.silent_for(NodeId(2)).is_some() && first.network.silent_for(NodeId(3)).is_none());
@@ -279,7 +282,7 @@ async fn a_call_is_cancelled_when_its_caller_stops_waiting() {
     second.call(1, b"x").await;
     let asking = tokio::spawn({
         let network = second.network.clone();
-        async move { network.call(NodeId(1), Version::INITIAL, b"wait").await }
+        async move { network.call(NodeId(1), Version::OLDEST, b"wait").await }
     });
     first.echo.begun.notified().await;
     asking.abort();
@@ -287,7 +290,7 @@ async fn a_call_is_cancelled_when_its_caller_stops_waiting() {
     // A caller that waits when the connection breaks gets an error.
     let asking = tokio::spawn({
         let network = second.network.clone();
-        async move { network.call(NodeId(1), Version::INITIAL, b"wait").await }
+        async move { network.call(NodeId(1), Version::OLDEST, b"wait").await }
     });
     first.echo.begun.notified().await;
     first.stop().await;
@@ -302,7 +305,7 @@ async fn a_call_that_panics_fails_for_its_caller() {
     let second = Node::start(2, 7, &wall, vec![first.network.me().clone()]).await;
     assert_eq!(second.call(1, b"x").await, "n2: x");
     let asked =
-        tokio::time::timeout(WITHIN, second.network.call(NodeId(1), Version::INITIAL, b"panic")).await;
+        tokio::time::timeout(WITHIN, second.network.call(NodeId(1), Version::OLDEST, b"panic")).await;
     assert!(matches!(asked, Ok(Err(_))), "{asked:?}");
     assert_eq!(second.call(1, b"y").await, "n2: y", "the link has reconnected");
     first.stop().await;
@@ -402,7 +405,7 @@ async fn the_clock_reveals_a_copy_of_a_running_node() {
         let physical = Arc::new(move || wall.load(Ordering::SeqCst));
         let clock = Clock::new(physical, Arc::new(store), Options::default()).expect("a clock");
         clock.extend().expect("memory takes it");
-        Node::start_with(clock, 2, runs, 7, known.clone(), Versions::at(Version::INITIAL))
+        Node::start_with(clock, 2, runs, 7, known.clone(), Versions::at(Version::OLDEST))
     };
     let now = wall.load(Ordering::SeqCst);
     for (bound, runs, is_old) in
@@ -422,7 +425,7 @@ async fn talk_unless_old(first: &Node, second: &Node, is_old: bool) {
         let told = tokio::time::timeout(WITHIN, old.wait_for(|old| *old)).await;
         assert!(told.expect("the node learns it").is_ok());
         assert_eq!(
-            second.network.call(NodeId(1), Version::INITIAL, b"x").await,
+            second.network.call(NodeId(1), Version::OLDEST, b"x").await,
             Err(CallError::NotSent(NodeId(1)))
         );
         second.network.quarantined();
@@ -442,23 +445,23 @@ async fn until(node: &Node, condition: impl Fn(&Network) -> bool) {
 
 #[tokio::test]
 async fn an_older_node_gets_only_its_messages_and_is_cut_off_by_a_higher_minimum() {
-    let (ready, only_old) = (Versions::at(Version::INITIAL), Versions::only(Version::INITIAL));
+    let (ready, only_old) = (Versions::at(Version::OLDEST), Versions::only(Version::OLDEST));
     let first = Node::with_versions(1, ready, Vec::new()).await;
     let new = Node::with_versions(2, ready, vec![first.network.me().clone()]).await;
     let old = Node::with_versions(3, only_old, vec![first.network.me().clone()]).await;
     for (from, to) in [(&first, 2), (&first, 3), (&new, 1), (&old, 1), (&old, 2)] {
         from.call(to, b"x").await;
     }
-    let call = |to| first.network.call(NodeId(to), Version::PLACEMENT, b"new");
+    let call = |to| first.network.call(NodeId(to), Version::NEWEST, b"new");
     assert_eq!(call(2).await, Ok(Bytes::from_static(b"n1: new")));
     assert_eq!(call(3).await, Err(CallError::TooOld(NodeId(3))));
     assert_eq!(first.network.versions_of(NodeId(3)), Some(only_old));
-    assert!(!first.network.understands(NodeId(3), Version::PLACEMENT));
+    assert!(!first.network.understands(NodeId(3), Version::NEWEST));
 
-    let raised = Versions { active: Version::INITIAL, ..Versions::at(Version::PLACEMENT) };
+    let raised = Versions { active: Version::OLDEST, ..Versions::at(Version::NEWEST) };
     first.network.set_versions(raised);
     // Not even a connection that was open carries another call.
-    assert!(old.network.call(NodeId(1), Version::INITIAL, b"x").await.is_err());
+    assert!(old.network.call(NodeId(1), Version::OLDEST, b"x").await.is_err());
     until(&new, |network| network.versions_of(NodeId(1)) == Some(raised)).await;
     until(&first, |network| !network.is_live(NodeId(3))).await;
     let again = tokio::time::timeout(Duration::from_millis(500), old.call(1, b"x")).await;
@@ -482,13 +485,12 @@ async fn admin_calls_are_answered_on_the_same_port() {
 
 #[tokio::test]
 async fn calls_share_a_frame_and_end_one_by_one() {
-    for (version, expected) in [(Version::RELEASE_0_4, 1), (Version::RELEASE_0_3, 3)] {
-        let one = Node::with_versions(1, Versions::only(version), Vec::new()).await;
-        let two = Node::with_versions(2, Versions::at(version), vec![one.network.me().clone()]).await;
+        let one = Node::with_versions(1, Versions::only(Version::OLDEST), Vec::new()).await;
+        let two = Node::with_versions(2, Versions::at(Version::OLDEST), vec![one.network.me().clone()]).await;
         two.call(1, b"connected").await;
         let frames = base::metrics::Counter::default();
         let call =
-            |message: &'static [u8]| two.network.call_batched(NodeId(1), Version::INITIAL, message, &frames);
+            |message: &'static [u8]| two.network.call_batched(NodeId(1), Version::OLDEST, message, &frames);
         let (first, second) = tokio::select! {
             biased;
             answer = call(b"wait") => panic!("{answer:?}"),
@@ -496,9 +498,8 @@ async fn calls_share_a_frame_and_end_one_by_one() {
         };
         assert!(first.expect("an answer").ends_with(b"first"));
         assert!(second.expect("an answer").ends_with(b"second"));
-        assert_eq!(frames.get(), expected);
+        assert_eq!(frames.get(), 1);
         tokio::time::timeout(WITHIN, one.echo.dropped.notified()).await.expect("the slow call is cancelled");
-    }
 }
 
 #[tokio::test]
@@ -520,9 +521,9 @@ async fn bulk_calls_are_compressed_and_their_connection_breaks_alone() {
     assert!(carried() - before < 50_000);
 
     let connections = second.network.connections();
-    let broken = second.network.call_bulk(NodeId(1), Version::INITIAL, b"panic").await;
+    let broken = second.network.call_bulk(NodeId(1), Version::OLDEST, b"panic").await;
     assert_eq!(broken, Err(CallError::Lost(NodeId(1))));
-    assert!(second.network.call_bulk(NodeId(1), Version::INITIAL, b"again").await.is_ok());
+    assert!(second.network.call_bulk(NodeId(1), Version::OLDEST, b"again").await.is_ok());
     assert_eq!(second.network.connections(), connections);
     second.stop().await;
     first.stop().await;

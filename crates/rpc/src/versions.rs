@@ -21,7 +21,7 @@ pub struct Versions {
 }
 
 impl Versions {
-    /// The versions of a node that speaks only this one, such as a node of the first release.
+    /// The versions of a node that speaks only this one.
     pub fn only(version: Version) -> Versions {
         Versions { active: version, minimum: version, wanted: version, newest: version }
     }

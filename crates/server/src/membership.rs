@@ -2,7 +2,7 @@
 //!
 //! - Its identity, from its disk or by bootstrapping or joining a cluster: [`identity`], [`bootstrap`], [`first_use`].
 //! - Calls of operators, and of nodes that are not members yet: [`join_service`], [`admin`], [`admin_calls`].
-//! - The cluster version: [`upgrade`].
+//! - The cluster version: [`upgrade`], and `full_stop` for one at which this binary does not run.
 //! - A data directory that is an older copy: [`old_copy`], [`disk_history`].
 //! - The addresses of the other nodes after a restart: [`rediscovery`].
 
@@ -11,6 +11,7 @@ pub mod admin_calls;
 pub mod bootstrap;
 pub mod disk_history;
 pub mod first_use;
+pub(crate) mod full_stop;
 pub mod identity;
 pub mod join_service;
 pub mod old_copy;

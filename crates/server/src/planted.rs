@@ -1,4 +1,4 @@
-//! Planted bugs of a node's clock, its garbage collection and the calls between nodes, which [`base::planted`] explains.
+//! Planted bugs of a node's clock, its upgrade, its garbage collection and the calls between nodes, which [`base::planted`] explains.
 
 base::planted_bugs! {
     /// Against W1: the commands of a forwarded commit are sent although a validation has failed.
@@ -29,4 +29,8 @@ base::planted_bugs! {
     SlowDiskIsSick,
     /// Against SN5: a node that has withdrawn returns only if a range needs it.
     SickNodeStaysOut,
+    /// Against FS1: an upgrade by a full stop does not wait for a member that does not answer.
+    FullStopSkipsSilentNode,
+    /// Against FS2: it activates the new version before all members keep older binaries out.
+    FullStopInOneStep,
 }

@@ -39,5 +39,5 @@ pub use disk_reads::{limit_disk_reads, watch_block_reads};
 pub use encryption::{Progress, Rotation, StoreKeys};
 pub use engine::{Durability, RocksEngine};
 pub use error::{KeyError, OpenError};
-pub use open::{RocksEngines, check_keys, open};
+pub use open::{RocksEngines, check_keys, open, read_node_state};
 pub use options::Options;

@@ -6,8 +6,8 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rocksdb::DB;
-use storage::{Engine, Engines, Space};
+use rocksdb::{DB, DBRecoveryMode, IteratorMode};
+use storage::{Engine, Engines, MemEngine, Space, WriteBatch};
 
 use crate::device_syncs::DeviceSyncs;
 use crate::disk_space::DiskSpace;
@@ -72,6 +72,37 @@ pub fn check_keys(path: &Path, keys: Option<&StoreKeys>) -> Result<(), OpenError
         Ok(Some(format)) => unlock(path, format, keys).map(drop),
         Ok(None) | Err(_) => Ok(()),
     }
+}
+
+/// A copy of the node's own records in the log instance, without the Raft logs. It changes no file. The caller must keep
+/// other processes out of the directory.
+pub fn read_node_state(path: &Path, options: &Options) -> Result<MemEngine, OpenError> {
+    let at = path.join("log");
+    let format = read_format(path)?.filter(|_| at.join("CURRENT").exists());
+    let format = format.ok_or_else(|| lost(path, "the engine's files are missing"))?;
+    let keyring = unlock(path, format, options.keys.as_ref())?.map(Unlocked::into_unchanged_keyring);
+    let read = || -> Result<WriteBatch, rocksdb::Error> {
+        let mut settings = options.instance(Durability::Log, false, keyring.as_ref(), &DeviceSyncs::default())?;
+        // `log_tail` has not cut off a torn record.
+        settings.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
+        let family = options.column_family(Space::Log, &options.cache())?;
+        let db = DB::open_cf_descriptors_read_only(&settings, &at, [family], false)?;
+        let family = db.cf_handle(Space::Log.name()).expect("it was just opened");
+        let end = storage::keys::node_states_end();
+        let mut batch = WriteBatch::new();
+        for record in db.iterator_cf(family, IteratorMode::Start) {
+            let (key, value) = record?;
+            if key[..] >= end[..] {
+                break;
+            }
+            batch.put(Space::Log, &key, &value);
+        }
+        Ok(batch)
+    };
+    let batch = read().map_err(|e| open_error(path, &e))?;
+    let copy = MemEngine::new();
+    copy.write(&batch).map_err(|e| OpenError::Other { path: path.to_owned(), why: e.to_string() })?;
+    Ok(copy)
 }
 
 /// [`open`]. With `new_data`, the data instance is a new one in the directory with that name.

@@ -25,6 +25,7 @@ pub async fn locality(api: &Api, name: &str, dir: &DataDir) -> Result<Locality> 
         Ok(locality) => {
             tracing::info!(node = name, %locality, "read the locality from Kubernetes");
             if noted.as_ref() != Some(&locality)
+                && !dir.may_need_full_stop()
                 && let Err(error) = std::fs::write(&path, locality.to_string())
             {
                 tracing::warn!(%error, "cannot note the locality in the data directory");

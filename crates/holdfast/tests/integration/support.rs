@@ -25,19 +25,19 @@ const START_MAX: Duration = Duration::from_secs(120);
 impl Node {
     /// Starts a cluster of one node on this directory, and waits until it is ready.
     pub fn start(dir: &Path) -> Node {
-        let mut node = Node::spawn(dir, "127.0.0.1:0", &["--bootstrap-expect", "1"]);
+        let mut node = Node::spawn(dir, "127.0.0.1:0", &["--bootstrap-expect", "1"], Stdio::null());
         node.wait_until_ready();
         node
     }
 
-    fn spawn(dir: &Path, rpc_addr: &str, arguments: &[&str]) -> Node {
+    fn spawn(dir: &Path, rpc_addr: &str, arguments: &[&str], log: Stdio) -> Node {
         let mut child = Command::new(env!("CARGO_BIN_EXE_holdfast"))
             .args(["start", "--insecure", "--data-dir"])
             .arg(dir)
             .args(["--sql-addr", "127.0.0.1:0", "--rpc-addr", rpc_addr, "--http-addr", "127.0.0.1:0"])
             .args(arguments)
             .stdout(Stdio::piped())
-            .stderr(if std::env::var_os("SHOW_LOGS").is_some() { Stdio::inherit() } else { Stdio::null() })
+            .stderr(if std::env::var_os("SHOW_LOGS").is_some() { Stdio::inherit() } else { log })
             .spawn()
             .expect("the binary starts");
         let stdout = child.stdout.take().expect("piped");
@@ -152,7 +152,27 @@ impl Cluster {
         let locality = self.localities.get(node).into_iter().flat_map(|at| ["--locality", at]);
         let arguments = ["--bootstrap-expect", &expect, "--join", &join].into_iter().chain(locality);
         let arguments: Vec<&str> = arguments.chain(self.options.iter().map(String::as_str)).collect();
-        Node::spawn(&self.dir.path().join(node.to_string()), &self.rpc_addrs[node], &arguments)
+        let log = std::fs::File::create(self.dir(node).with_extension("log")).expect("a file");
+        Node::spawn(&self.dir(node), &self.rpc_addrs[node], &arguments, log.into())
+    }
+
+    /// Waits until a node has logged this text since its last restart.
+    pub fn wait_for_log(&self, node: usize, text: &str) {
+        let begun = std::time::Instant::now();
+        loop {
+            let log = std::fs::read(self.dir(node).with_extension("log")).expect("a log");
+            let log = String::from_utf8_lossy(&log);
+            if log.contains(text) {
+                return;
+            }
+            assert!(begun.elapsed() < START_MAX, "{log}");
+            std::thread::yield_now();
+        }
+    }
+
+    /// The address of a node for the other nodes.
+    pub fn rpc_addr(&self, node: usize) -> &str {
+        &self.rpc_addrs[node]
     }
 
     /// Starts every node that is not running.
@@ -329,7 +349,7 @@ impl Cluster {
         let dir = self.dir.path().join(node.to_string());
         let arguments = ["--join", &join].into_iter();
         let arguments: Vec<&str> = arguments.chain(self.options.iter().map(String::as_str)).collect();
-        let mut new = Node::spawn(&dir, &self.rpc_addrs[node], &arguments);
+        let mut new = Node::spawn(&dir, &self.rpc_addrs[node], &arguments, Stdio::null());
         new.wait_until_ready();
         self.sql_addrs.lock().expect("no panic").push(new.addr.clone());
         self.nodes.push(Some(new));

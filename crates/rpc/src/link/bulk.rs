@@ -10,7 +10,6 @@
 use std::io;
 use std::sync::Arc;
 
-use base::version::Version;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -54,11 +53,8 @@ impl Bulk {
 }
 
 impl Link {
-    /// Opens the bulk connection of `main` whenever it is wanted. Returns only if the node is too old for one.
+    /// Opens the bulk connection of `main` whenever it is wanted. Never returns.
     pub(super) async fn run_bulk(&self, shared: &Arc<Shared>, main: &Conn) {
-        if main.version < Version::RELEASE_0_4 {
-            return;
-        }
         loop {
             main.bulk.wanted.notified().await;
             if let Err(why) = Box::pin(self.serve_bulk(shared, main)).await {

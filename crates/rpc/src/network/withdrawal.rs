@@ -6,7 +6,6 @@
 use std::io;
 
 use base::NodeId;
-use base::version::Version;
 
 use super::{Network, Shared};
 use crate::condition::Condition;
@@ -22,13 +21,6 @@ impl Shared {
         drop(self.condition.subscribe().wait_for(|now| now.is_withdrawn != was_withdrawn).await);
         Err(io::Error::other(if was_withdrawn { "this node is back" } else { "this node withdraws" }))
     }
-
-    /// The refusal for a node that would not understand from a pong that this one has withdrawn.
-    pub fn refusal_while_withdrawn(&self, version: Version) -> Option<String> {
-        let condition = *self.condition.borrow();
-        let why = condition.sickness().filter(|_| condition.is_withdrawn && version < Condition::SINCE)?;
-        Some(format!("node {} is sick: {why}", self.me.node.0))
-    }
 }
 
 impl Network {
@@ -43,8 +35,7 @@ impl Network {
         self.0.shared.condition.send_if_modified(|now| std::mem::replace(now, condition) != condition);
     }
 
-    /// The condition of a node that answers pings, also if it or this node has withdrawn. A node before version 8 seems
-    /// healthy.
+    /// The condition of a node that answers pings, also if it or this node has withdrawn.
     pub fn condition_of(&self, node: NodeId) -> Option<Condition> {
         if node == self.me().node {
             return Some(self.condition());

@@ -30,7 +30,7 @@ async fn sn6_calls_fail_in_both_directions_while_pings_go_on() {
     assert_eq!((other.call(1, b"x").await, sick.call(2, b"y").await), ("n2: x".into(), "n1: y".into()));
 
     let network = other.network.clone();
-    let in_flight = tokio::spawn(async move { network.call(NodeId(1), Version::INITIAL, b"wait").await });
+    let in_flight = tokio::spawn(async move { network.call(NodeId(1), Version::OLDEST, b"wait").await });
     sick.echo.begun.notified().await;
     sick.network.set_condition(HUNG);
     wall.fetch_add(60_000_000_000, Ordering::SeqCst);
@@ -38,7 +38,7 @@ async fn sn6_calls_fail_in_both_directions_while_pings_go_on() {
     until("the other node learns it", || other.network.condition_of(NodeId(1)) == Some(HUNG)).await;
     assert!(other.network.silent_for(NodeId(1)).is_some() && other.network.running().is_empty());
     for (from, to) in [(&other, NodeId(1)), (&sick, NodeId(2))] {
-        assert_eq!(from.network.call(to, Version::INITIAL, b"x").await, Err(CallError::NotSent(to)));
+        assert_eq!(from.network.call(to, Version::OLDEST, b"x").await, Err(CallError::NotSent(to)));
     }
     let slow = Condition { trouble: Some(Trouble::Slow), is_withdrawn: false };
     other.network.set_condition(slow);
@@ -47,22 +47,6 @@ async fn sn6_calls_fail_in_both_directions_while_pings_go_on() {
     sick.clock.extend().expect("a bound");
     sick.network.set_condition(Condition::default());
     assert_eq!((other.call(1, b"x").await, sick.call(2, b"y").await), ("n2: x".into(), "n1: y".into()));
-}
-
-#[tokio::test]
-async fn sn6_an_older_node_cannot_connect_and_is_still_watched() {
-    let sick = Node::with_versions(1, Versions::at(Version::RELEASE_0_4), Vec::new()).await;
-    let known = vec![sick.network.me().clone()];
-    let older = Node::with_versions(2, Versions::only(Version::RELEASE_0_4), known).await;
-    assert_eq!(older.call(1, b"x").await, "n2: x");
-
-    sick.network.set_condition(HUNG);
-    let away = || older.network.silent_for(NodeId(1)).is_some_and(|away| away > Duration::from_millis(500));
-    until("the older node cannot connect again", away).await;
-    assert_eq!(sick.network.condition_of(NodeId(2)), Some(Condition::default()));
-
-    sick.network.set_condition(Condition::default());
-    assert_eq!(older.call(1, b"x").await, "n2: x");
 }
 
 #[tokio::test]

@@ -1,8 +1,8 @@
 //! Admin calls between binaries of different versions: `version · question`, answered by `version · answer`.
 //!
-//! A question carries the oldest version that knows it. So every node that knows a question answers it, whatever the
-//! version of the caller and of the cluster. The answer carries the same version. A node that does not know the version
-//! refuses with its own newest one, from which the caller learns that the node is too old.
+//! A question carries the oldest version that knows it, and at least the oldest one at which its sender runs. So release
+//! 0.5.0 sends versions from 4 on. The answer carries the same version. A node that does not know the version refuses with
+//! its own newest one, from which the caller learns that the node is too old.
 
 use std::time::Duration;
 
@@ -50,7 +50,8 @@ pub enum AdminError {
 /// # Errors
 /// See [`AdminError`].
 pub async fn ask(env: &Env, addr: &str, question: Question, within: Duration) -> Result<Answer, AdminError> {
-    let needed = question.since().max(Version::OLDEST);
+    // That version knows all questions.
+    let needed = Version::OLDEST;
     let answer = rpc::ask(env, addr, encode(&(needed, question)), within).await?;
     match decode::<(Version, Answer)>(&answer) {
         Ok((newest, _)) if newest < needed => {
@@ -76,7 +77,7 @@ pub(super) async fn serve<F: Future<Output = Answer>>(
 
 /// The version for the answer, and the question or the reason for a refusal.
 fn decode_question(bytes: &[u8]) -> (Version, Result<Question, String>) {
-    let (oldest, newest) = (Version::OLDEST, Version::NEWEST);
+    let (oldest, newest) = (Version::INITIAL, Version::NEWEST);
     match decode_start::<Version>(bytes) {
         Ok((version, rest)) if (oldest..=newest).contains(&version) => {
             (version, decode(rest).map_err(|error| error.to_string()))

@@ -136,7 +136,8 @@ impl Bootstrap {
                 match answer {
                     Ok(Answer::Member(_)) => match self.join(env, addr).await {
                         Ok(Answer::JoinedAt(identity, nodes, version)) => {
-                            return JoinOutcome { identity, nodes, version };
+                            // Release 0.5.0 reads its version before it checks that it is high enough for this binary.
+                            return JoinOutcome { identity, nodes, version: version.max(Version::OLDEST) };
                         }
                         Ok(Answer::Refused(why)) if refusals.get(addr) != Some(&why) => {
                             tracing::info!(%addr, %why, "cannot join the cluster yet");
@@ -181,23 +182,17 @@ impl Bootstrap {
     /// Asks a member of a cluster for a node id.
     async fn join(&self, env: &Env, addr: &str) -> Result<Answer, AdminError> {
         let (oldest, newest) = (Version::OLDEST, Version::NEWEST);
-        match self.ask(env, addr, Question::JoinWith { addr: self.addr.clone(), oldest, newest }).await {
-            // A node of the first release.
-            Err(AdminError::TooOld { .. }) => {}
-            answer => return answer,
-        }
-        Ok(match self.ask(env, addr, Question::Join { addr: self.addr.clone() }).await? {
-            Answer::Joined(identity, nodes) => Answer::JoinedAt(identity, nodes, Version::INITIAL),
-            other => other,
-        })
+        self.ask(env, addr, Question::JoinWith { addr: self.addr.clone(), oldest, newest }).await
     }
 
-    /// The newest cluster version to which all founders agree; `None` if one does not say.
+    /// The newest cluster version to which all founders agree; `None` if one does not say, or holds a version at which
+    /// this binary does not run.
     async fn common_version(&self, env: &Env, others: &[Founder]) -> Option<Version> {
         let asked = others.iter().map(|founder| self.ask(env, &founder.addr, Question::Versions));
         join_all(asked).await.into_iter().try_fold(self.version, |common, answer| match answer {
-            Ok(Answer::Versions(report)) => Some(common.min(report.here.wanted)),
-            Err(AdminError::TooOld { newest, .. }) => Some(common.min(newest)),
+            Ok(Answer::Versions(VersionReport { here, .. })) if here.wanted >= Version::OLDEST => {
+                Some(common.min(here.wanted))
+            }
             _ => None,
         })
     }

@@ -82,7 +82,7 @@ pub fn load(log: &dyn Engine) -> Result<Option<Identity>, Error> {
 /// Reads the versions of this node. It does not agree to a newer one yet.
 ///
 /// # Errors
-/// If they cannot be read, or this binary does not run at them.
+/// If they cannot be read, or this binary does not know them.
 pub fn load_versions(log: &dyn Engine) -> Result<Versions, Error> {
     Ok(load_with_versions(log)?.map_or(Versions::at(Version::INITIAL), |(_, versions)| versions))
 }
@@ -99,11 +99,9 @@ fn load_with_versions(log: &dyn Engine) -> Result<Option<(Identity, Versions)>, 
         }
         _ => return Err(corrupt(state, "has an unknown format")),
     };
-    let (oldest, newest) = (Version::OLDEST, Version::NEWEST);
-    if versions.active < oldest || versions.minimum > newest {
-        let found = if versions.minimum > newest { versions.minimum } else { versions.active };
-        let why =
-            format!("has cluster version {found}, and this binary runs at versions {oldest} to {newest}");
+    let (found, newest) = (versions.minimum, Version::NEWEST);
+    if found > newest {
+        let why = format!("has cluster version {found}, and this binary knows versions up to {newest}");
         return Err(corrupt(state, &why));
     }
     let StoredIdentity { cluster, node, founders } = decode(state, rest)?;
@@ -122,9 +120,6 @@ pub async fn store(
 ) -> Result<(), Error> {
     let Identity { cluster, node, founders } = *identity;
     let identity = StoredIdentity { cluster, node: node.0, founders };
-    if versions.minimum == Version::INITIAL {
-        return write(env, log, NodeState::Identity, &identity, true).await;
-    }
     let versions = StoredVersions { minimum: versions.minimum.0, active: versions.active.0 };
     let value = postcard::to_vec(&(FORMAT_WITH_VERSIONS, versions, identity));
     let mut batch = WriteBatch::new();
@@ -357,7 +352,9 @@ mod tests {
             process: ProcessId(process),
         };
         let nodes = vec![node(1, 0, "a:1"), node(200, 129, "")];
-        store(&env, &log, &identity, Versions::at(Version::INITIAL)).await.unwrap();
+        let first_release = StoredIdentity { cluster: 0x1234, node: 300, founders: 3 };
+        write(&env, &log, NodeState::Identity, &first_release, true).await.unwrap();
+        assert_eq!(load_versions(&*log).unwrap(), Versions::at(Version::INITIAL));
         assert!(load_earlier_runs(&*log).unwrap().is_empty());
         let earlier = EarlierRuns::from([(NodeId(2), [ProcessId(5), ProcessId(129)].into())]);
         store_nodes(&env, &log, &nodes, &earlier).await.unwrap();
@@ -383,7 +380,7 @@ mod tests {
         let env = base::env::os::env();
         let log: Arc<dyn Engine> = Arc::new(MemEngine::new());
         let identity = Identity { cluster: 0x1234, node: NodeId(300), founders: 3 };
-        let versions = Versions { active: Version::INITIAL, ..Versions::at(Version::PLACEMENT) };
+        let versions = Versions { active: Version::INITIAL, ..Versions::at(Version(5)) };
         store(&env, &log, &identity, versions).await.unwrap();
         assert_eq!((load(&*log).unwrap(), load_versions(&*log).unwrap()), (Some(identity), versions));
         let stored = log.get(Space::Log, &node_state_key(NodeState::Identity)).unwrap().unwrap();
@@ -392,7 +389,7 @@ mod tests {
         store(&env, &log, &identity, Versions::only(Version(99))).await.unwrap();
         let refused = load(&*log).unwrap_err().to_string();
         assert!(
-            refused.contains("has cluster version 99, and this binary runs at versions 4 to"),
+            refused.contains("has cluster version 99, and this binary knows versions up to"),
             "{refused}"
         );
     }

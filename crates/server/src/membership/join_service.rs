@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use base::NodeId;
-use base::version::{Inactive, Version};
+use base::version::Version;
 use parking_lot::Mutex;
 use placement_planner::Locality;
 use rpc::{Network, NodeEntry};
@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use txn::{Coordinator, TxnOptions};
 
 use super::bootstrap::{Bootstrap, Founder, NO_CLUSTER};
+use super::full_stop::{FullStop, WAITING};
 use super::identity::Identity;
 use super::upgrade::{self, VersionReport};
 use crate::clock::{self, ClockReading, SteadyClock};
@@ -36,7 +37,7 @@ pub enum Question {
         /// The numbers of all founders, in ascending order.
         founders: Vec<u64>,
     },
-    /// Asks for a node id in a cluster of the first version.
+    /// Asks for a node id for a binary of the first release, which is always refused.
     Join {
         /// The address of the new node for other nodes.
         addr: String,
@@ -70,27 +71,6 @@ pub enum Question {
     BundleFile(BundleFile),
 }
 
-impl Question {
-    /// The oldest version that knows this question and its answer.
-    pub fn since(&self) -> Version {
-        match self {
-            Question::Meet
-            | Question::Promise { .. }
-            | Question::Join { .. }
-            | Question::Nodes
-            | Question::Drain => Version::INITIAL,
-            Question::Repair(RepairQuestion::LegacyObjects) => Version::RELEASE_0_3,
-            Question::Clock | Question::BundleFile(_) => Version::RELEASE_0_4,
-            Question::Placement
-            | Question::SetLeaving(..)
-            | Question::Versions
-            | Question::JoinWith { .. }
-            | Question::LogFilter(_)
-            | Question::Repair(_) => Version::PLACEMENT,
-        }
-    }
-}
-
 /// The answer to an admin call.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Answer {
@@ -100,7 +80,7 @@ pub enum Answer {
     Member(Identity),
     /// Answers [`Question::Promise`].
     Promised(bool),
-    /// Answers [`Question::Join`]: the identity of the new node, and the nodes of the cluster.
+    /// Answered [`Question::Join`]: the identity of the new node, and the nodes of the cluster.
     Joined(Identity, Vec<NodeEntry>),
     /// Answers [`Question::Nodes`].
     Nodes(Vec<NodeStatus>),
@@ -139,6 +119,7 @@ enum Role {
     /// Also while the node is stopping.
     Starting,
     Bootstrap(Arc<Bootstrap>),
+    FullStop(FullStop),
     Member(Identity, Network),
 }
 
@@ -180,6 +161,11 @@ impl JoinService {
     /// The node is bootstrapping a cluster, or looking for one to join.
     pub fn set_bootstrap(&self, bootstrap: Arc<Bootstrap>) {
         *self.role.lock() = Role::Bootstrap(bootstrap);
+    }
+
+    /// The node waits for the other members, because this binary does not run at its cluster version.
+    pub(crate) fn set_full_stop(&self, full_stop: FullStop) {
+        *self.role.lock() = Role::FullStop(full_stop);
     }
 
     /// The node belongs to a cluster, and its identity is on disk.
@@ -251,6 +237,7 @@ impl JoinService {
         match &*self.role.lock() {
             Role::Starting => Err(NOT_RUNNING.to_owned()),
             Role::Bootstrap(_) => Err(NO_CLUSTER.to_owned()),
+            Role::FullStop(_) => Err(WAITING.to_owned()),
             Role::Member(_, network) => Ok(network.clone()),
         }
     }
@@ -275,6 +262,7 @@ impl JoinService {
         let member = match &*self.role.lock() {
             Role::Starting => None,
             Role::Bootstrap(bootstrap) => return bootstrap.answer(question),
+            Role::FullStop(full_stop) => return full_stop.answer(&question),
             Role::Member(identity, network) => Some((*identity, network.clone())),
         };
         let Some((identity, network)) = member else {
@@ -286,13 +274,7 @@ impl JoinService {
             Question::Join { addr } => {
                 self.join(identity, &network, addr, Version::INITIAL..=Version::INITIAL).await
             }
-            Question::JoinWith { addr, oldest, newest } => {
-                let active = network.version().get();
-                match self.join(identity, &network, addr, oldest..=newest).await {
-                    Answer::Joined(identity, nodes) => Answer::JoinedAt(identity, nodes, active),
-                    refused => refused,
-                }
-            }
+            Question::JoinWith { addr, oldest, newest } => self.join(identity, &network, addr, oldest..=newest).await,
             Question::LogFilter(change) => self.change_log_filter(change),
             Question::Clock => self.read_clock(),
             Question::BundleFile(file) => self.bundle_file(file).await,
@@ -328,13 +310,14 @@ impl JoinService {
         addr: String,
         known: RangeInclusive<Version>,
     ) -> Answer {
-        if let Err(why) = upgrade::check_join(network.versions(), &known) {
+        let versions = network.versions();
+        if let Err(why) = upgrade::check_join(versions, &known) {
             return Answer::Refused(why);
         }
         let nodes = network.nodes();
         // A founder for which the cluster has stored an id that it has not taken yet.
         if let Some(expected) = nodes.iter().find(|node| node.addr == addr && node.process.0 == 0) {
-            return Answer::Joined(Identity { node: expected.node, ..identity }, nodes);
+            return Answer::JoinedAt(Identity { node: expected.node, ..identity }, nodes, versions.active);
         }
         let coordinator = self.coordinator.lock().clone();
         let Some(coordinator) = coordinator else {
@@ -345,7 +328,7 @@ impl JoinService {
         }
         let above = nodes.iter().map(|node| node.node.0).max().unwrap_or(0);
         match next_id(&coordinator, above).await {
-            Ok(node) => Answer::Joined(Identity { node, ..identity }, nodes),
+            Ok(node) => Answer::JoinedAt(Identity { node, ..identity }, nodes, versions.active),
             Err(error) => Answer::Refused(format!("cannot get an id for a new node: {error}")),
         }
     }
@@ -362,26 +345,12 @@ impl JoinService {
         nodes: &[NodeId],
         leaving: bool,
     ) -> Result<(), DepartureError> {
-        if leaving {
-            let active = network.version().require(Version::PLACEMENT, "decommissioning");
-            active
-                .map_err(|inactive| DepartureError::Impossible(format!("{inactive}. {}", Inactive::HINT)))?;
-        }
         let (coordinator, overview) = (self.coordinator.lock().clone(), self.overview.lock().clone());
         let known = overview.and_then(|overview| Some((overview.zones()?, overview)));
         let (coordinator, (zones, overview)) = coordinator
             .zip(known)
             .ok_or_else(|| DepartureError::Unavailable("the cluster does not serve yet".to_owned()))?;
         let summary = overview.summary();
-        // Only a node of an earlier release can be live before its locality is known.
-        let is_unknown = |entry: &NodeEntry| {
-            network.is_live(entry.node) && locality_of(entry.node, network, &summary).is_none()
-        };
-        if leaving && zones.zones().any(departures::is_constrained) && network.nodes().iter().any(is_unknown)
-        {
-            let why = "the locality of a node is not known yet. Try again in a few seconds";
-            return Err(DepartureError::Unavailable(why.to_owned()));
-        }
         let member = |NodeEntry { node, .. }| Member {
             node,
             live: network.is_live(node),

@@ -1,7 +1,8 @@
-//! The start of a [`Node`], in five stages. Each one returns what the next ones need.
+//! The start of a [`Node`], in six stages. Each one returns what the next ones need.
 //!
 //! ```text
 //!   open           the ports; health checks and metrics are answered from here on
+//!   full_stop      only if this binary does not run at the stored cluster version: waits for all members, and raises it
 //!   join_cluster   the clock, the identity of this node, and the connections to the other nodes
 //!   open_ranges    the replicas of this node; waits until their ranges are served
 //!   start_sql      transactions, sessions and system tables
@@ -25,9 +26,9 @@ use proto::BoxFuture;
 use range::WaitGraph;
 use replica::{PendingWrites, Ranges, Store};
 use router::Router;
-use rpc::{Network, NodeEntry};
+use rpc::{Network, NodeEntry, Versions};
 use security::Pending;
-use storage::{BlockLimits, Engines, Health, IntentBlocks};
+use storage::{BlockLimits, Engine, Engines, Health, IntentBlocks};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -43,9 +44,10 @@ use crate::external_io::NodeStores;
 use crate::listen::Port;
 use crate::membership::admin_calls::{AdminApi, AdminCalls};
 use crate::membership::disk_history::DiskHistory;
+use crate::membership::full_stop::FullStop;
 use crate::membership::join_service::JoinService;
 use crate::membership::upgrade::Upgrade;
-use crate::membership::{self, Identify, Identity, identity, old_copy, rediscovery};
+use crate::membership::{self, Identify, Identity, first_use, identity, old_copy, rediscovery};
 use crate::pages::{self, Pages};
 use crate::peers::call_service::Handlers;
 use crate::peers::gateways::OtherGateways;
@@ -165,6 +167,55 @@ impl Listening {
         self.pages = pages;
     }
 
+    /// If this binary does not run at the cluster version in `log`, waits until all members have the binary. It only reads
+    /// `log`, so the caller can do this before it opens the engines for writing (FS1).
+    ///
+    /// # Errors
+    /// If `log` cannot be read.
+    pub async fn await_members(&mut self, log: &dyn Engine) -> Result<(), StartError> {
+        if let Some(full_stop) = FullStop::load(log, None)? {
+            self.await_step(&full_stop).await;
+        }
+        Ok(())
+    }
+
+    /// Raises the stored cluster version to one at which this binary runs. No later stage sees a lower one (FS3).
+    async fn finish_full_stop(&mut self, log: &Arc<dyn Engine>) -> Result<(), StartError> {
+        // `load_or_join` refuses an identity without a log that belongs to it.
+        let outside = if first_use::has_started(&**log)? { self.config.identity } else { None };
+        while let Some(full_stop) = FullStop::load(&**log, outside)? {
+            let versions = self.await_step(&full_stop).await;
+            identity::store(&self.env, log, &full_stop.identity, versions).await?;
+            tracing::info!(minimum = %versions.minimum, active = %versions.active, "took a step of the upgrade");
+        }
+        Ok(())
+    }
+
+    /// Answers admin calls until the node may take the next step of a full stop. Returns the versions after that step.
+    async fn await_step(&mut self, full_stop: &FullStop) -> Versions {
+        let Listening { env, config, health, rpc_port, rpc_pending, admin_api, running, .. } = self;
+        let stop = running.stop.child_token();
+        let join_service = Arc::new(JoinService::default());
+        join_service.set_full_stop(full_stop.clone());
+        join_service.set_log_filter(config.telemetry.log_filter.clone());
+        let admin = (*admin_api)(AdminCalls { join_service, health: Arc::downgrade(health), stop: stop.clone() });
+        let (_, no_network) = watch::channel(None);
+        let answering =
+            rpc::serve(env.clone(), &mut *rpc_port.listener, rpc_pending.clone(), admin, no_network, stop.clone());
+        let reloading = async {
+            if let Some(security) = config.security.clone() {
+                reload::run(env.clone(), security, health.metrics.clone(), Arc::default(), stop.clone()).await;
+            }
+        };
+        let waiting = async {
+            let versions = full_stop.await_step(env, config, health).await;
+            health.set_stage("opening the data directory");
+            stop.cancel();
+            versions
+        };
+        futures::future::join3(waiting, answering, reloading).await.0
+    }
+
     /// See [`Node::start`].
     ///
     /// # Errors
@@ -180,11 +231,12 @@ impl Listening {
     }
 
     fn run_stages(
-        self,
+        mut self,
         engines: Engines,
         identify: Identify,
     ) -> BoxFuture<'static, Result<Node, StartError>> {
         Box::pin(async move {
+            self.finish_full_stop(&engines.log).await?;
             let Listening {
                 env,
                 plain_net,
@@ -335,10 +387,9 @@ impl Start {
             health: Arc::downgrade(&self.health),
             stop: self.stop(),
         });
-        self.spawn(
-            "rpc",
-            rpc::serve(env.clone(), rpc_port.listener, pending, admin, open.subscribe(), self.stop()),
-        );
+        let Port { mut listener, addr } = rpc_port;
+        let (rpc_env, network, stop) = (env.clone(), open.subscribe(), self.stop());
+        self.spawn("rpc", async move { rpc::serve(rpc_env, &mut *listener, pending, admin, network, stop).await });
 
         let (clock, steady) = clock::open(&env, log.clone(), self.config.max_offset, self.config.clock.lead)
             .map_err(|e| StartError::Clock(e.to_string()))?;
@@ -348,7 +399,7 @@ impl Start {
         let history = DiskHistory::open(&env, &log).await?;
         self.join_service.set_clock(Some(steady.clone()), None);
 
-        let addr = self.config.advertise_addr.clone().unwrap_or(rpc_port.addr);
+        let addr = self.config.advertise_addr.clone().unwrap_or(addr);
         self.health.set_stage(match self.config.bootstrap_expect {
             Some(nodes) => {
                 format!("waiting for a cluster to join, or for {nodes} new nodes that can reach each other")

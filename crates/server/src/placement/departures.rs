@@ -141,12 +141,6 @@ pub fn set_leaving(
     }
 }
 
-/// Whether [`set_leaving`] needs more than the regions of the nodes to check this zone.
-pub(crate) fn is_constrained(zone: &Zone) -> bool {
-    let mut constraints = zone.constraints.needs(1).chain(zone.voter_constraints.needs(1));
-    constraints.next().is_some()
-}
-
 /// Whether the nodes `after` can hold as many replicas of a zone as the nodes `before`.
 fn check(zone: &Zone, before: &[&Member], after: &[&Member]) -> Result<(), String> {
     if zone.home.as_ref().is_some_and(|home| home.regions.is_empty()) {

@@ -137,9 +137,7 @@ fn calls_of_version_7_keep_their_bytes() {
     check::<Vec<exec::CopyStatus>>(recorded, "copies-answer");
     check::<exec::running_ids::IdReport>(recorded, "ids-answer");
     check::<Option<exec::running_ids::IdStatus>>(recorded, "id-status-answer");
-    for question in check::<Question>(recorded, "question") {
-        assert_eq!(question.since(), Version::RELEASE_0_4);
-    }
+    check::<Question>(recorded, "question");
     check::<Answer>(recorded, "answer");
 
     // The enums that are new in this version. A later variant is listed here once its sender checks the cluster version.
@@ -181,8 +179,6 @@ fn each_call_without_a_version_is_released() {
 #[test]
 fn admin_calls_keep_their_bytes() {
     let recorded = &mut Recorded::read("testdata/admin.txt");
-    for (version, question) in check::<(Version, Question)>(recorded, "question") {
-        assert_eq!(question.since(), version, "{question:?}");
-    }
+    check::<(Version, Question)>(recorded, "question");
     check::<(Version, Answer)>(recorded, "answer");
 }

@@ -95,6 +95,11 @@ impl Unlocked {
         Ok(Unlocked { keyring, needs_key })
     }
 
+    /// The keys as they are, for an instance that is only read.
+    pub fn into_unchanged_keyring(self) -> Arc<Keyring> {
+        Arc::new(self.keyring)
+    }
+
     /// Completes a change of the store key. Whoever has the old one may know the data keys, so it adds one.
     pub fn into_keyring(self) -> io::Result<Arc<Keyring>> {
         if self.needs_key {
