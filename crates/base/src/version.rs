@@ -108,7 +108,10 @@ mod tests {
         let version = ClusterVersion::new(Version(8));
         let clone = version.clone();
         let refused = clone.require(Version(9), "this feature").expect_err("not active");
-        assert_eq!(refused.to_string(), "this feature needs cluster version 9, and the cluster has version 8");
+        assert_eq!(
+            refused.to_string(),
+            "this feature needs cluster version 9, and the cluster has version 8"
+        );
         version.raise(Version(9));
         version.raise(Version(8));
         assert!(clone.is_active(Version(8)) && clone.is_active(Version(9)));

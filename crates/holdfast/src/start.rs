@@ -432,7 +432,11 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
 }
 
 /// Waits, without a write to the directory, if its cluster version needs an upgrade by a full stop.
-async fn await_members(listening: &mut Listening, dir: &DataDir, options: &storage_rocks::Options) -> Result<()> {
+async fn await_members(
+    listening: &mut Listening,
+    dir: &DataDir,
+    options: &storage_rocks::Options,
+) -> Result<()> {
     match storage_rocks::read_node_state(&dir.engine(), options) {
         Ok(log) => {
             let waited = listening.await_members(&log).await;

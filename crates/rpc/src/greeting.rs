@@ -137,7 +137,10 @@ mod tests {
         let later: Vec<&[u8]> = frames[2..].iter().map(|frame| &frame.body[..]).collect();
         assert_eq!(later, [&[1, 2, 3][..], &[1, 1, b'z', 1, b'a'], &[1, 1, b'f', 1, b'1'], &[1]]);
         let read = Greeting::from_frames(&frames).expect("a greeting");
-        assert_eq!((read.max_offset, read.locality, read.flags), (greeting.max_offset, greeting.locality, greeting.flags));
+        assert_eq!(
+            (read.max_offset, read.locality, read.flags),
+            (greeting.max_offset, greeting.locality, greeting.flags)
+        );
         let for_pings = |count: usize| Greeting::from_frames(&frames[..count]).expect("a greeting").for_pings;
         assert_eq!((for_pings(5), for_pings(6)), (false, true));
     }

@@ -175,8 +175,7 @@ impl Node {
             timing: Timing { silent_max: Duration::from_secs(5), ..Timing::default() },
         });
         let open = watch::Sender::new(Some(network.clone())).subscribe();
-        let serving =
-            tokio::spawn({
+        let serving = tokio::spawn({
             let (env, echo, stop, mut listener) = (env.clone(), echo.clone(), stop.clone(), listener);
             async move { serve(env, &mut *listener, Default::default(), echo, open, stop).await }
         });
@@ -304,8 +303,7 @@ async fn a_call_that_panics_fails_for_its_caller() {
     let first = Node::start(1, 7, &wall, Vec::new()).await;
     let second = Node::start(2, 7, &wall, vec![first.network.me().clone()]).await;
     assert_eq!(second.call(1, b"x").await, "n2: x");
-    let asked =
-        tokio::time::timeout(WITHIN, second.network.call(NodeId(1), Version::OLDEST, b"panic")).await;
+    let asked = tokio::time::timeout(WITHIN, second.network.call(NodeId(1), Version::OLDEST, b"panic")).await;
     assert!(matches!(asked, Ok(Err(_))), "{asked:?}");
     assert_eq!(second.call(1, b"y").await, "n2: y", "the link has reconnected");
     first.stop().await;
@@ -485,21 +483,21 @@ async fn admin_calls_are_answered_on_the_same_port() {
 
 #[tokio::test]
 async fn calls_share_a_frame_and_end_one_by_one() {
-        let one = Node::with_versions(1, Versions::only(Version::OLDEST), Vec::new()).await;
-        let two = Node::with_versions(2, Versions::at(Version::OLDEST), vec![one.network.me().clone()]).await;
-        two.call(1, b"connected").await;
-        let frames = base::metrics::Counter::default();
-        let call =
-            |message: &'static [u8]| two.network.call_batched(NodeId(1), Version::OLDEST, message, &frames);
-        let (first, second) = tokio::select! {
-            biased;
-            answer = call(b"wait") => panic!("{answer:?}"),
-            answers = futures::future::join(call(b"first"), call(b"second")) => answers,
-        };
-        assert!(first.expect("an answer").ends_with(b"first"));
-        assert!(second.expect("an answer").ends_with(b"second"));
-        assert_eq!(frames.get(), 1);
-        tokio::time::timeout(WITHIN, one.echo.dropped.notified()).await.expect("the slow call is cancelled");
+    let one = Node::with_versions(1, Versions::only(Version::OLDEST), Vec::new()).await;
+    let two = Node::with_versions(2, Versions::at(Version::OLDEST), vec![one.network.me().clone()]).await;
+    two.call(1, b"connected").await;
+    let frames = base::metrics::Counter::default();
+    let call =
+        |message: &'static [u8]| two.network.call_batched(NodeId(1), Version::OLDEST, message, &frames);
+    let (first, second) = tokio::select! {
+        biased;
+        answer = call(b"wait") => panic!("{answer:?}"),
+        answers = futures::future::join(call(b"first"), call(b"second")) => answers,
+    };
+    assert!(first.expect("an answer").ends_with(b"first"));
+    assert!(second.expect("an answer").ends_with(b"second"));
+    assert_eq!(frames.get(), 1);
+    tokio::time::timeout(WITHIN, one.echo.dropped.notified()).await.expect("the slow call is cancelled");
 }
 
 #[tokio::test]

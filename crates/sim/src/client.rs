@@ -64,8 +64,6 @@ pub struct Shared {
     pub clocks_right_since: Rc<Cell<Duration>>,
     /// The `--max-offset` of the nodes.
     pub max_offset: Duration,
-    /// Whether the cluster has begun at the oldest cluster version.
-    pub upgrades: bool,
     /// Whether the nodes are in regions.
     pub has_regions: bool,
     /// The number of clients whose last transaction has not ended.
@@ -94,7 +92,6 @@ impl Shared {
             had_full_disk: cluster.had_full_disk.clone(),
             clocks_right_since: cluster.clocks_right_since.clone(),
             max_offset: cluster.settings.max_offset,
-            upgrades: cluster.settings.upgrades_from == Some(base::version::Version::OLDEST),
             has_regions: cluster.settings.has_regions,
             working: Cell::new(0),
             splits,

@@ -77,8 +77,8 @@ pub struct Settings {
     pub range_limits: Limits,
     /// The capacity of each node's [`ModelCpu`].
     pub cores: f64,
-    /// The cluster is created at this earlier version. The first node keeps it there until it is restarted.
-    pub upgrades_from: Option<Version>,
+    /// The cluster is created at the version of the last release. The first node keeps it there until it is restarted.
+    pub upgrades: bool,
     /// Deadlines are so short that versions, transaction records and dropped data are removed during the run.
     pub collects: bool,
     /// See [`Config::slice_keys`].
@@ -264,7 +264,7 @@ impl Cluster {
             config.locality = crate::regions::locality(node);
         }
         if node == 0 && !machine.is_member.get() {
-            config.hold_version = self.settings.upgrades_from;
+            config.hold_version = self.settings.upgrades.then_some(Version::OLDEST);
         }
         let (is_member, transfer) = (machine.is_member.clone(), machine.transfer.clone());
         let (has_served, mut leaving) = (machine.has_served.clone(), machine.leaving.subscribe());

@@ -35,7 +35,7 @@ struct Check<'a> {
 pub fn settings(drawn: Settings) -> Settings {
     Settings {
         collects: true,
-        upgrades_from: None,
+        upgrades: false,
         slice_keys: 8,
         cores: 1.0,
         max_offset: Duration::from_millis(250),

@@ -18,6 +18,7 @@ mod cluster;
 mod disk;
 mod entropy;
 mod faults;
+mod full_stop;
 mod garbage;
 mod invariants;
 mod journal;
@@ -59,6 +60,9 @@ struct Options {
     /// Run only the check of long statements, long commits and the removal of deleted rows.
     #[arg(long, conflicts_with_all = ["faults", "workloads", "outage"], requires = "default_thresholds")]
     garbage: bool,
+    /// Run only the check of an upgrade by a full stop.
+    #[arg(long, conflicts_with_all = ["faults", "workloads", "outage", "garbage", "record_collection", "regions"])]
+    full_stop: bool,
     /// Activate this planted bug, which the simulator should find.
     #[arg(long, value_name = "NAME")]
     plant: Option<String>,
@@ -137,7 +141,11 @@ struct Options {
 impl Options {
     /// Whether the run has only one check, instead of workloads under faults.
     fn has_one_check(&self) -> bool {
-        self.garbage || self.record_collection || self.outage.is_some() || self.scale.is_some()
+        self.garbage
+            || self.full_stop
+            || self.record_collection
+            || self.outage.is_some()
+            || self.scale.is_some()
     }
 }
 

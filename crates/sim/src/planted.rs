@@ -349,6 +349,8 @@ const BUGS: &[(&str, &str, fn())] = &[
     }),
     ("serve-unreachable-caller", "--outage closed-port", || rpc(rpc::planted::Bug::ServeUnreachableCaller)),
     ("trust-mute-node", "--outage no-egress", || rpc(rpc::planted::Bug::TrustMuteNode)),
+    ("full-stop-skips-silent-node", "--full-stop", || server(server::planted::Bug::FullStopSkipsSilentNode)),
+    ("full-stop-in-one-step", "--full-stop", || server(server::planted::Bug::FullStopInOneStep)),
     ("hung-node-stays", "--outage hung-disk", || server(server::planted::Bug::HungNodeStays)),
     ("full-node-keeps-ranges", "--outage full-disk", || server(server::planted::Bug::FullNodeKeepsRanges)),
     ("sick-node-ignores-quorum", "--outage all-disks-full", || {

@@ -133,7 +133,6 @@ const BACKUP: &str = "backup";
 const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("backdating", |seed| seed % 47 == 21, || Box::new(backdating::Backdating::default())),
     ("statement-order", |seed| seed % 43 % 14 == 9, || Box::new(statement_order::StatementOrder::default())),
-    // The other seeds begin at the oldest cluster version, which has no range types.
     ("routines", |seed| seed % 31 % 8 == 5 && seed % 7 != 6, || Box::new(routines::Routines)),
     ("batches", |seed| seed % 29 % 7 == 3, || Box::new(batches::Batches)),
     ("blocks", |seed| seed % 61 % 9 == 7, || Box::new(blocks::Blocks::begin())),

@@ -4,7 +4,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use base::env::Rng;
-use base::version::Version;
 use server::placement::Limits;
 
 use crate::bucket::Bucket;
@@ -54,7 +53,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     // In some of the other runs, a few requests fill a node.
     let cores = if options.seed % 8 == 2 { 0.002 } else { 1.0 };
     let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1), ..Limits::default() };
-    let upgrades_from = first_version(options, has_regions);
+    let upgrades = has_upgrade(options);
     // In most runs, replicas hibernate between two heartbeats, or between two writes.
     let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);
     // The other runs have the deadlines of a real node.
@@ -69,7 +68,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         hibernate_after,
         range_limits,
         cores,
-        upgrades_from,
+        upgrades,
         collects,
         has_regions,
         log_bytes_max: options.raft_log_bytes,
@@ -99,6 +98,9 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     };
     if options.garbage {
         return crate::garbage::check(&mut cluster, journal, &rng);
+    }
+    if options.full_stop {
+        return crate::full_stop::check(&mut cluster, &rng);
     }
     if options.record_collection {
         return crate::record_collection::check(&mut cluster, journal, &rng);
@@ -152,7 +154,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let mut plan = Plan::new(dice, options)?;
     journal.note("", format_args!("── workloads: {names}; faults: {}", plan.kinds()));
     let end = time::now() + FAULTS_FOR;
-    if upgrades_from.is_some() {
+    if upgrades {
         // The other nodes follow while the first faults happen.
         cluster.restart(0);
     }
@@ -246,15 +248,7 @@ pub fn step(cluster: &mut Cluster, clients: &mut Process) -> Result<(), String> 
     if now > LENGTH_MAX { Err("the run does not end".to_owned()) } else { Ok(()) }
 }
 
-/// The cluster version at which a run with an upgrade begins: the oldest one, or that of the last release.
-fn first_version(options: &Options, has_regions: bool) -> Option<Version> {
-    // The oldest cluster version has no distribution columns, and no range types.
-    let needs_newer = has_regions
-        || options.workloads.iter().any(|name| ["shard-reads", "routines"].contains(&name.as_str()));
-    match options.seed {
-        _ if options.outage.is_some() => None,
-        seed if seed % 7 == 6 && !needs_newer => Some(Version::OLDEST),
-        seed if seed % 21 == 12 => Some(Version::RELEASE_0_5),
-        _ => None,
-    }
+/// Whether the cluster begins at the version of the last release.
+fn has_upgrade(options: &Options) -> bool {
+    options.full_stop || (options.outage.is_none() && (options.seed % 7 == 6 || options.seed % 21 == 12))
 }

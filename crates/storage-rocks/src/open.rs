@@ -82,7 +82,8 @@ pub fn read_node_state(path: &Path, options: &Options) -> Result<MemEngine, Open
     let format = format.ok_or_else(|| lost(path, "the engine's files are missing"))?;
     let keyring = unlock(path, format, options.keys.as_ref())?.map(Unlocked::into_unchanged_keyring);
     let read = || -> Result<WriteBatch, rocksdb::Error> {
-        let mut settings = options.instance(Durability::Log, false, keyring.as_ref(), &DeviceSyncs::default())?;
+        let mut settings =
+            options.instance(Durability::Log, false, keyring.as_ref(), &DeviceSyncs::default())?;
         // `log_tail` has not cut off a torn record.
         settings.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
         let family = options.column_family(Space::Log, &options.cache())?;

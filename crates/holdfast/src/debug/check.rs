@@ -104,7 +104,8 @@ async fn check_tables(options: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Res
 
 /// Lists the objects that keep the meaning of version 0.2.0. They are consistent, so the exit status does not change.
 async fn list_legacy_objects(node: &NodeOptions) -> Result<()> {
-    let RepairAnswer::LegacyObjects(objects) = ask_repair(node, RepairQuestion::LegacyObjects, LIST_WITHIN).await?
+    let RepairAnswer::LegacyObjects(objects) =
+        ask_repair(node, RepairQuestion::LegacyObjects, LIST_WITHIN).await?
     else {
         return Err(unexpected(&node.rpc_addr));
     };
@@ -113,10 +114,7 @@ async fn list_legacy_objects(node: &NodeOptions) -> Result<()> {
         outln!("  {rebuild}");
     }
     if !objects.is_empty() {
-        outln!(
-            "objects with the meaning of version 0.2.0: {}",
-            objects.len()
-        );
+        outln!("objects with the meaning of version 0.2.0: {}", objects.len());
     }
     Ok(())
 }

@@ -81,7 +81,8 @@ async fn a_new_cluster_and_a_new_node_begin_at_the_newest_version() {
 
 /// Makes the directory of a stopped node say that it has cluster version 7.
 async fn set_version_back(dir: &Path) {
-    let rocks = storage_rocks::open(&dir.join("engine"), &storage_rocks::Options::default()).expect("engines");
+    let rocks =
+        storage_rocks::open(&dir.join("engine"), &storage_rocks::Options::default()).expect("engines");
     let log = rocks.engines().log;
     let me = identity::load(&*log).expect("a log").expect("an identity");
     identity::store(&base::env::os::env(), &log, &me, rpc::Versions::at(Version(7))).await.expect("a write");

@@ -115,7 +115,9 @@ impl FullStop {
             };
             let awaited: Vec<String> = members
                 .values()
-                .filter_map(|entry| Some(format!("node {} at {}: {}", entry.node.0, entry.addr, obstacle(entry)?)))
+                .filter_map(|entry| {
+                    Some(format!("node {} at {}: {}", entry.node.0, entry.addr, obstacle(entry)?))
+                })
                 .collect();
             if awaited.is_empty() {
                 return self.next_versions();
@@ -205,7 +207,11 @@ mod tests {
     const OLD: Version = Version(7);
 
     fn node(versions: Versions) -> FullStop {
-        FullStop { identity: Identity { cluster: 1, node: NodeId(1), founders: 3 }, versions, nodes: Vec::new() }
+        FullStop {
+            identity: Identity { cluster: 1, node: NodeId(1), founders: 3 },
+            versions,
+            nodes: Vec::new(),
+        }
     }
 
     #[test]
@@ -215,7 +221,8 @@ mod tests {
         assert_eq!((fenced.active, fenced.minimum), (OLD, Version::OLDEST));
         assert_eq!(node(fenced).next_versions(), Versions::at(Version::OLDEST));
         let last_release = Versions { newest: Version::OLDEST, ..waiting };
-        let may_step = |here| [last_release, waiting, fenced].map(|there| node(here).obstacle(there).is_none());
+        let may_step =
+            |here| [last_release, waiting, fenced].map(|there| node(here).obstacle(there).is_none());
         assert_eq!(may_step(waiting), [false, true, true]);
         assert_eq!(may_step(fenced), [false, false, true]);
     }

@@ -274,7 +274,9 @@ impl JoinService {
             Question::Join { addr } => {
                 self.join(identity, &network, addr, Version::INITIAL..=Version::INITIAL).await
             }
-            Question::JoinWith { addr, oldest, newest } => self.join(identity, &network, addr, oldest..=newest).await,
+            Question::JoinWith { addr, oldest, newest } => {
+                self.join(identity, &network, addr, oldest..=newest).await
+            }
             Question::LogFilter(change) => self.change_log_filter(change),
             Question::Clock => self.read_clock(),
             Question::BundleFile(file) => self.bundle_file(file).await,

@@ -198,13 +198,21 @@ impl Listening {
         let join_service = Arc::new(JoinService::default());
         join_service.set_full_stop(full_stop.clone());
         join_service.set_log_filter(config.telemetry.log_filter.clone());
-        let admin = (*admin_api)(AdminCalls { join_service, health: Arc::downgrade(health), stop: stop.clone() });
+        let admin =
+            (*admin_api)(AdminCalls { join_service, health: Arc::downgrade(health), stop: stop.clone() });
         let (_, no_network) = watch::channel(None);
-        let answering =
-            rpc::serve(env.clone(), &mut *rpc_port.listener, rpc_pending.clone(), admin, no_network, stop.clone());
+        let answering = rpc::serve(
+            env.clone(),
+            &mut *rpc_port.listener,
+            rpc_pending.clone(),
+            admin,
+            no_network,
+            stop.clone(),
+        );
         let reloading = async {
             if let Some(security) = config.security.clone() {
-                reload::run(env.clone(), security, health.metrics.clone(), Arc::default(), stop.clone()).await;
+                reload::run(env.clone(), security, health.metrics.clone(), Arc::default(), stop.clone())
+                    .await;
             }
         };
         let waiting = async {
@@ -389,7 +397,10 @@ impl Start {
         });
         let Port { mut listener, addr } = rpc_port;
         let (rpc_env, network, stop) = (env.clone(), open.subscribe(), self.stop());
-        self.spawn("rpc", async move { rpc::serve(rpc_env, &mut *listener, pending, admin, network, stop).await });
+        self.spawn(
+            "rpc",
+            async move { rpc::serve(rpc_env, &mut *listener, pending, admin, network, stop).await },
+        );
 
         let (clock, steady) = clock::open(&env, log.clone(), self.config.max_offset, self.config.clock.lead)
             .map_err(|e| StartError::Clock(e.to_string()))?;

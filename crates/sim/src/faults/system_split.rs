@@ -39,8 +39,7 @@ impl Fault for SystemSplit {
         cluster.note(self.node, format_args!("splits the system keys at {at}"));
         cluster.run_at(self.node, move |sql| async move {
             // It fails under other faults.
-            let is_allowed = sql.version.is_active(base::version::Version::RELEASE_0_4);
-            if is_allowed && sql.ranges.split_at(at.clone()).await.is_ok() {
+            if sql.ranges.split_at(at.clone()).await.is_ok() {
                 base::sometimes!("the system keys were split");
                 drop(
                     sql.coordinator

@@ -157,7 +157,7 @@ fn config(temp_dir: &Path, rng: &Rng) -> Config {
         hibernate_after: Duration::from_secs(5),
         range_limits: Limits::default(),
         cores: 1.0,
-        upgrades_from: None,
+        upgrades: false,
         collects: false,
         slice_keys: admission::SLICE_KEYS,
         log_bytes_max: 16 << 20,

@@ -4,7 +4,7 @@
 //! A holder reads a counter and writes the next number without a check, so nothing but the lock keeps the numbers apart.
 //! At each node a *keeper* holds one lock for as long as it can, and the clients try to take that from it.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -27,8 +27,6 @@ const PING: &str = "SHOW application_name";
 /// The workload of advisory locks.
 #[derive(Default)]
 pub struct Advisory {
-    /// The cluster begins at a version without fences, where a commit with an unknown outcome may come late.
-    upgrades: Cell<bool>,
     tenures: RefCell<Vec<Tenure>>,
     /// The numbers whose writes were acknowledged, by lock.
     numbers: RefCell<BTreeSet<(u64, u64)>>,
@@ -91,8 +89,7 @@ impl Advisory {
     async fn take_number(&self, session: &Session, tenure: usize, lock: u64) -> Result<(), Failure> {
         let last = self.ask(session, tenure, &format!("SELECT n FROM advised WHERE k = {lock}")).await?;
         let next = number::<u64>(&last)? + 1;
-        let value = if self.upgrades.get() { format!("greatest(n, {next})") } else { next.to_string() };
-        let write = format!("UPDATE advised SET n = {value} WHERE k = {lock}");
+        let write = format!("UPDATE advised SET n = {next} WHERE k = {lock}");
         // The commit of one row, of one range, and of two.
         let sql = match session.rng.below(3) {
             0 => write,
@@ -147,7 +144,6 @@ impl Workload for Advisory {
     }
 
     fn follow<'a>(&'a self, shared: &'a Shared, rng: Rng) -> LocalBoxFuture<'a, Result<(), Failure>> {
-        self.upgrades.set(shared.upgrades);
         Box::pin(async move {
             join_all((0..shared.nodes).map(|node| self.keep(shared, node, rng.child()))).await;
             Ok(())

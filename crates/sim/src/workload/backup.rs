@@ -96,7 +96,7 @@ impl Backup {
                 self.operator.look(session, &self.scheduled, &self.restores).await?;
                 self.operator.interfere(session).await
             }
-            // The cluster may still have an old version, and the schedule needs its tables.
+            // The schedule needs its tables.
             _ if !self.operator.has_schedule() => Ok(()),
             Task::Compare => self.restores.compare(session, &self.operator.jobs()).await,
             Task::Record => self.record_now(session).await.map(drop),

@@ -32,7 +32,7 @@ const VIOLATIONS: &str = "\
 /// The workload that checks commutative counters.
 #[derive(Default)]
 pub struct Commutative {
-    /// That fails until the cluster version is raised.
+    /// Whether the column is commutative.
     is_declared: Cell<bool>,
     last_id: Cell<u64>,
     sales: Count,

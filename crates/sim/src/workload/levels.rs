@@ -31,12 +31,12 @@ pub struct Levels {
     increments: Count,
 }
 
-/// Makes the transaction that has just begun READ COMMITTED. It is refused before cluster version 6.
+/// Makes the transaction that has just begun READ COMMITTED.
 async fn read_committed(session: &Session) -> Result<(), Failure> {
     session.ask("SET LOCAL isolation_levels = 'postgresql'").await.map(drop)
 }
 
-/// The same for snapshot isolation. Before cluster version 6 it runs as SERIALIZABLE.
+/// The same for snapshot isolation.
 pub(super) async fn repeatable_read(session: &Session) -> Result<(), Failure> {
     let sql = "SET LOCAL compatibility = 'postgresql-18'; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ";
     session.ask(sql).await.map(drop)

@@ -174,9 +174,7 @@ impl Payments {
 
     async fn settle(&self, shared: &Shared, rng: &Rng, id: usize, detail: &str) -> Result<(), Failure> {
         let Some((_, handle)) = detail.split_once("Handle: ") else {
-            // There are handles only from cluster version 6 on.
-            let wrong = Failure::Wrong(format!("the 40003 of attempt {id} has no handle: {detail}"));
-            return if shared.upgrades { Ok(()) } else { Err(wrong) };
+            return Err(Failure::Wrong(format!("the 40003 of attempt {id} has no handle: {detail}")));
         };
         let node = rng.below(shared.nodes as u64) as usize;
         let session =

@@ -34,8 +34,6 @@ impl RowMutex {
 
     async fn hold(&self, session: &Session) -> Result<(), Failure> {
         let rng = &session.rng;
-        // This fails below the cluster version in which locks have a time.
-        session.ask("SELECT xmin FROM row_mutex LIMIT 0").await?;
         let work = async || {
             session.ask("SET LOCAL lock_timeout = '1s'").await?;
             let first = if rng.below(8) == 0 { 1 } else { scaled(ROWS) };

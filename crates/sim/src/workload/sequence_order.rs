@@ -58,8 +58,6 @@ enum Order {
 struct Caller<'a> {
     session: &'a Session,
     shared: &'a Shared,
-    /// Whether its node knows of cluster version 8.
-    is_upgraded: bool,
 }
 
 impl Default for SequenceOrder {
@@ -145,9 +143,8 @@ impl SequenceOrder {
     }
 
     async fn use_session(&self, shared: &Shared, session: &Session) -> Result<(), Failure> {
-        let mut caller = Caller { session, shared, is_upgraded: false };
+        let caller = Caller { session, shared };
         while shared.phase.get() == Phase::Faults {
-            caller.is_upgraded = caller.is_upgraded || is_upgraded(session).await?;
             let value = if session.rng.below(8) > 0 { "postgresql-18" } else { "holdfast" };
             ask(session, &format!("SET compatibility = '{value}'"), &[]).await?;
             for _ in 0..10 {
@@ -166,7 +163,6 @@ impl SequenceOrder {
         let sequence = if session.rng.below(3) == 0 { &self.shifting } else { &self.steady };
         let is_ordered = caller.watch(sequence);
         match session.rng.below(100) {
-            _ if !caller.is_upgraded => sequence.draw(session, is_ordered).await,
             0 => sequence.restart(session).await,
             1 | 2 => sequence.set(session).await,
             3 | 4 => self.shifting.redefine(session).await,
@@ -194,7 +190,7 @@ impl Caller<'_> {
         move || {
             // The lease of the serving node relies on the clocks.
             let are_clocks_right = self.shared.clocks_right_since.get().is_zero();
-            self.is_upgraded && is_asked && are_clocks_right && sequence.definition.get() == before
+            is_asked && are_clocks_right && sequence.definition.get() == before
         }
     }
 }
@@ -276,17 +272,6 @@ impl Sequence {
     fn wrong(&self, why: &str) -> Failure {
         Failure::Wrong(format!("sequence {}: {why}", self.name))
     }
-}
-
-/// Whether the session's node knows of cluster version 8, which ORDER needs.
-async fn is_upgraded(session: &Session) -> Result<bool, Failure> {
-    let probe = format!("BEGIN; CREATE SEQUENCE probe_{} ORDER", session.rng.next_u64());
-    let is_accepted = match ask(session, &probe, &[]).await {
-        Err(Failure::Code(code)) if code == "55000" => false,
-        answer => answer.map(|_| true)?,
-    };
-    session.ask("ROLLBACK").await?;
-    Ok(is_accepted)
 }
 
 /// Does the work in a transaction whose snapshot may be older than a RESTART, and which is often replayed.

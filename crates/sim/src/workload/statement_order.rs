@@ -14,7 +14,7 @@ use crate::session::{Failure, Rows, Session};
 
 const TABLES: [&str; 2] = ["ordered_a", "ordered_b"];
 const COUNTER: &str = "table public.ordered_counter: UPDATE: k[integer]:0 v[integer]:";
-/// An attempt without an answer may still create, use or drop the slot, and the cluster may have an old version.
+/// An attempt without an answer may still create, use or drop the slot.
 const SLOT_ERRORS: &[&str] = &["0A000", "42704", "42710", "53200", "55000", "55006"];
 
 /// The workload `statement-order`.
@@ -132,13 +132,6 @@ impl StatementOrder {
 
     async fn read(&self, session: &Session) -> Result<(), Failure> {
         let drop_slot = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = 'ordered'";
-        // This fails at a node that does not know of cluster version 7 yet, where a slot would get net changes.
-        ask(
-            session,
-            "BEGIN; CREATE PUBLICATION ordered WITH (publish_generated_columns = stored); ROLLBACK",
-            SLOT_ERRORS,
-        )
-        .await?;
         ask(session, drop_slot, SLOT_ERRORS).await?;
         let create = "SELECT slot_name FROM pg_create_logical_replication_slot('ordered', 'test_decoding')";
         ask(session, create, SLOT_ERRORS).await?;

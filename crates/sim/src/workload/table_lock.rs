@@ -57,8 +57,6 @@ impl TableLock {
 
     async fn hold(&self, session: &Session) -> Result<(), Failure> {
         let rng = &session.rng;
-        // This fails below the cluster version that has table locks.
-        session.ask("SELECT xmin FROM lock_tally LIMIT 0").await?;
         let mode = MODES[rng.below(MODES.len() as u64) as usize];
         let work = async || {
             session.ask("SET LOCAL lock_timeout = '4s'").await?;
@@ -112,10 +110,6 @@ impl TableLock {
             1..4 => format!("INSERT INTO locked (k) VALUES ({k}), (100) ON CONFLICT (k) DO UPDATE SET n = 1"),
             _ => format!("INSERT INTO locked (k) VALUES ({k}) ON CONFLICT (k) DO UPDATE SET n = 2"),
         };
-        if what.starts_with("TRUNCATE") {
-            // DDL takes no locks below that cluster version either.
-            session.ask("SELECT xmin FROM lock_tally LIMIT 0").await?;
-        }
         session.ask(&what).await?;
         self.writes.borrow_mut().push(Interval { client: session.client, what, from, to: self.event() });
         Ok(())

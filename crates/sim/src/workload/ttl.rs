@@ -12,7 +12,7 @@ use futures::future::LocalBoxFuture;
 use super::{Workload, number};
 use crate::session::{Failure, Rows, Session};
 
-/// The rate limit leaves time between the search and the deletion. A cluster with an old version ignores this.
+/// The rate limit leaves time between the search and the deletion.
 const SET_TTL: &str = "ALTER TABLE logins SET (ttl_expiration_expression = 'expires', ttl_job_cron = '@every 1s', \
                        ttl_delete_batch_size = 3, ttl_delete_rate_limit = 20)";
 const PROLONGED: &str = "SELECT id FROM logins WHERE expires = 'infinity' ORDER BY id";

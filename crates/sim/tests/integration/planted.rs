@@ -88,6 +88,14 @@ fn wrong_reactions_to_a_full_disk_are_found() {
     is_found("sick-node-ignores-quorum", 3, &["--outage", "all-disks-full"]);
 }
 
+/// FS1 and FS2.
+#[test]
+fn a_full_stop_that_does_not_wait_is_found() {
+    for bug in ["full-stop-skips-silent-node", "full-stop-in-one-step"] {
+        is_found(bug, 3, &["--full-stop"]);
+    }
+}
+
 /// SN4.
 #[test]
 fn a_slow_disk_that_counts_as_hung_is_found() {

@@ -45,6 +45,11 @@ fn gc2_gc3_long_work_outlasts_the_retention_and_deleted_rows_go_on_request() {
 }
 
 #[test]
+fn fs4_an_upgrade_by_a_full_stop_ends_in_spite_of_power_cuts() {
+    all_succeed((0..3).map(|seed| (seed.to_string(), vec!["--full-stop"])));
+}
+
+#[test]
 fn ra6_reads_across_shards_succeed() {
     let options = vec!["--workloads", "shard-reads,bank", "--pin", "test.forced_shard_count=3"];
     all_succeed(std::iter::once(("2".to_owned(), options)));

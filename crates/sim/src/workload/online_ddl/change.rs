@@ -62,7 +62,7 @@ impl<'a> Change<'a> {
         self.run(&statements::any_alone(self.table, &self.session.rng)).await
     }
 
-    /// Moves the table into other shards, or out of them. A cluster before version 7 refuses that.
+    /// Moves the table into other shards, or out of them.
     pub async fn distribute(&self) -> Result<(), Failure> {
         let (name, rng) = (self.table.name, &self.session.rng);
         let count = 1 + rng.below(5);

@@ -47,7 +47,7 @@ struct Knowledge {
 }
 
 impl Table {
-    /// An old cluster version has no partitions. So such a table is created during the run.
+    /// A partitioned table is created during the run.
     pub fn new(name: &'static str, is_partitioned: bool) -> Table {
         Table {
             name,

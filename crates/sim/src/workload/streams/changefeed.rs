@@ -92,7 +92,7 @@ async fn operate(follower: &Follower<'_>, job: u64) -> Result<u64, Failure> {
             // This changes the order of the tables, and sends one of them again.
             let table = format!("{}.{}", follower.source.schema, TABLES[follower.rng.below(3) as usize]);
             let sql = format!("ALTER CHANGEFEED {job} DROP {table} ADD {table} WITH initial_scan");
-            // An earlier statement may take effect late, and the cluster may have an old version.
+            // An earlier statement may take effect late.
             return ask(&session, &sql, &["55000", "72000"]).await.map(|_| 300);
         }
         "paused" => ("RESUME", 4_000),

@@ -72,7 +72,7 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// Repeats DDL until it succeeds, or says that its object exists. The cluster may still have an old version.
+    /// Repeats DDL until it succeeds, or says that its object exists.
     pub async fn create(&self, database: &str, sql: &str) -> Result<(), Failure> {
         const EXISTS: [&str; 2] = ["42710", "42P04"];
         insist(async || match ask(&self.session(database).await?, sql, &EXISTS).await {
@@ -179,8 +179,7 @@ pub async fn insist<T>(mut attempt: impl AsyncFnMut() -> Result<T, Failure>) -> 
 /// Whether faults explain an error of replication. It begins with its SQLSTATE.
 pub fn is_explained(error: &str) -> bool {
     let codes = ["080", "40", "53", "55006", "55P03", "57", "58030", "72000"];
-    // The first two come from a node that has not learned of an upgrade, and the last from one with a bad clock.
-    let texts =
-        ["needs cluster version", "does not exist on the publisher", "is ahead of the present position"];
-    codes.iter().any(|code| error.starts_with(code)) || texts.iter().any(|text| error.contains(text))
+    // It comes from a node with a bad clock.
+    let is_ahead = error.contains("is ahead of the present position");
+    codes.iter().any(|code| error.starts_with(code)) || is_ahead
 }
