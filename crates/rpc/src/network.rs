@@ -541,10 +541,9 @@ impl Network {
         self.usable_conn(to).filter(|conn| conn.version >= since)
     }
 
-    /// The shortest round trip of the last pings to a node. `None` without a connection of at least this version.
-    pub fn round_trip(&self, node: NodeId, since: Version) -> Option<Duration> {
-        let conn = self.conn(node).filter(|conn| conn.version >= since)?;
-        Some(conn.round_trips.lock().shortest())
+    /// The shortest round trip of the last pings to a node. `None` without a connection.
+    pub fn round_trip(&self, node: NodeId) -> Option<Duration> {
+        Some(self.conn(node)?.round_trips.lock().shortest())
     }
 
     /// The regions of the nodes, and how far they are.
@@ -577,11 +576,6 @@ impl Network {
     /// The versions of another node; `None` if there is no connection to it. [`Network::watch_links`] notifies of changes.
     pub fn versions_of(&self, node: NodeId) -> Option<Versions> {
         Some(*self.conn(node)?.there.lock())
-    }
-
-    /// Whether a node is known to understand the messages of a version.
-    pub fn understands(&self, node: NodeId, version: Version) -> bool {
-        self.version().is_active(version) || self.conn(node).is_some_and(|conn| conn.version >= version)
     }
 
     /// A time that the other node's clock showed after the clock of this node had shown `here`: the smallest one known.

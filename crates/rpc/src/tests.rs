@@ -454,7 +454,6 @@ async fn an_older_node_gets_only_its_messages_and_is_cut_off_by_a_higher_minimum
     assert_eq!(call(2).await, Ok(Bytes::from_static(b"n1: new")));
     assert_eq!(call(3).await, Err(CallError::TooOld(NodeId(3))));
     assert_eq!(first.network.versions_of(NodeId(3)), Some(only_old));
-    assert!(!first.network.understands(NodeId(3), Version::NEWEST));
 
     let raised = Versions { active: Version::OLDEST, ..Versions::at(Version::NEWEST) };
     first.network.set_versions(raised);

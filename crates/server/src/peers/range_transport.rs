@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use base::version::Version;
 use base::{GroupId, Key, NodeId, Span, Timestamp, trace};
 use proto::{
     BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, LocalRead, RangeSender, ReadOptions,
@@ -132,7 +131,7 @@ pub struct RaftTransport(pub Peers);
 
 impl Transport for RaftTransport {
     fn round_trip(&self, to: NodeId) -> Option<Duration> {
-        self.0.network().round_trip(to, Version::OLDEST)
+        self.0.network().round_trip(to)
     }
 
     fn tell_committed(&self, to: NodeId, notices: Vec<(GroupId, Message)>) {

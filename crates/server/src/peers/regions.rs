@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::NodeId;
-use base::version::Version;
 use rpc::Network;
 
 /// The shortest round trip to each other region that can be reached.
@@ -26,7 +25,7 @@ pub fn distances(network: &Network) -> Distances {
     let others =
         nodes(network).into_iter().filter(|(region, _)| Some(region.as_str()) != network.topology().region());
     let measured = others.filter_map(|(region, nodes)| {
-        let round_trips = nodes.into_iter().filter_map(|node| network.round_trip(node, Version::OLDEST));
+        let round_trips = nodes.into_iter().filter_map(|node| network.round_trip(node));
         Some((region, round_trips.filter(|round_trip| !round_trip.is_zero()).min()?))
     });
     measured.collect()

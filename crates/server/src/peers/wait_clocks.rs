@@ -7,7 +7,6 @@
 
 use std::time::Duration;
 
-use base::version::Version;
 use base::{NodeId, Timestamp};
 use futures::future::join_all;
 use proto::{BoxFuture, KvError, Request, Response};
@@ -39,7 +38,7 @@ pub(super) fn beside<'a>(
 ) -> Answering<'a> {
     let reading = async move {
         let network = peers.network();
-        let round_trip = network.round_trip(leaseholder, Version::OLDEST).unwrap_or_default();
+        let round_trip = network.round_trip(leaseholder).unwrap_or_default();
         tokio::time::sleep(round_trip + WAITS_AFTER).await;
         let mut nodes = peers.live();
         nodes.retain(|node| network.shown_since(*node, begun_ts).is_none());
