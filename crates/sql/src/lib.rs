@@ -16,12 +16,11 @@
 //!
 //! Everything here is synchronous and pure: the catalog is a value, the clock is elsewhere.
 //!
-//! This crate has the binder, [`explain`] and the compiler of [`plpgsql`]. It calls the crates `sql-parser`,
+//! This crate has the binder and [`explain`]. It calls the crates `sql-parser`,
 //! `sql-optimizer` and `sql-deparse`, and re-exports what its users need of them. None of them depends on the binder.
 
 pub mod bind;
 pub mod explain;
-pub mod plpgsql;
 pub mod statement;
 
 use std::sync::Arc;
@@ -44,6 +43,7 @@ use sql_parser::{stack, to_characters};
 pub use crate::bind::collation::{fits_parent, key_collation, yields_to_parent};
 pub use crate::bind::ctid::KEY_OF_ROW;
 pub use crate::bind::current_of::{CURRENT_OF, CURSOR_KEY_CALL};
+pub use crate::bind::declared_types::DeclaredTypes;
 pub use crate::bind::duplicates::{check_duplicate_call, extension_with_auxiliary, extension_with_routine};
 pub use crate::bind::exactly_once::{COMMIT_STATUS, EXACTLY_ONCE_FUNCTIONS};
 pub use crate::bind::exclusion_operator;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datum::Error;
 use parking_lot::Mutex;
 use sql::Parsed;
-use sql::plpgsql::Form;
+use sql_plpgsql::Form;
 
 use super::SessionShared;
 

@@ -7,8 +7,8 @@ use datum::error::sqlstate;
 use datum::value::FieldNames;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use exec_state::api::Field;
-use sql::plpgsql::{Target, Targets, VariableId};
 use sql_eval::Expr;
+use sql_plpgsql::{Target, Targets, VariableId};
 
 use super::variables::{find_field, takes_any_type};
 use super::{Interpreter, Value};

@@ -7,7 +7,7 @@ use datum::Result;
 use exec_state::planted::{self, Bug};
 use exec_state::state::{Invocation, StatementSession};
 use parking_lot::Mutex;
-use sql::plpgsql::Program;
+use sql_plpgsql::Program;
 
 use super::queries::Plan;
 use super::{parse, signature};

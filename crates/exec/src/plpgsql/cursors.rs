@@ -2,8 +2,8 @@
 
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
-use sql::plpgsql::{Direction, Form, Query, Sql, Targets, VariableId};
 use sql::statement::FetchDirection;
+use sql_plpgsql::{Direction, Form, Query, Sql, Targets, VariableId};
 
 use super::Interpreter;
 use super::assign::Columns;

@@ -3,10 +3,10 @@
 use datum::error::{Fields, sqlstate};
 use datum::{Datum, Error, Result, Type};
 use exec_state::api::Severity;
-use sql::plpgsql::{
+use sql_eval::expr::Session;
+use sql_plpgsql::{
     Condition, Diagnostic, Exceptions, Level, Raise, RaiseOption, Sql, Statement, Target, conditions,
 };
-use sql_eval::expr::Session;
 
 use super::statements::Flow;
 use super::{Interpreter, Value};

@@ -7,8 +7,8 @@ use datum::value::Array;
 use datum::{Datum, Error, Result, Type};
 use exec_operators::RoundsAhead;
 use proto::BoxFuture;
-use sql::plpgsql::{Iteration, Loop, Sql, Targets, VariableId};
 use sql::statement::FetchDirection;
+use sql_plpgsql::{Iteration, Loop, Sql, Targets, VariableId};
 
 use super::assign::Columns;
 use super::statements::Flow;

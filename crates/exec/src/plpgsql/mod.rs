@@ -1,4 +1,4 @@
-//! The interpreter of PL/pgSQL. It walks the tree that [`sql::plpgsql`] has parsed, and runs SQL through a [`Frame`].
+//! The interpreter of PL/pgSQL. It walks the tree that [`sql_plpgsql`] has parsed, and runs SQL through a [`Frame`].
 //!
 //! A session keeps the tree of a routine and the plans of its statements until the catalog changes. An expression that
 //! reads no table is evaluated without operators. The interpreter has no input of its own: time, random numbers and
@@ -30,7 +30,7 @@ use exec_state::state::call_stack::{CallStack, Place, StackEntry};
 use exec_state::state::variable_memory::VariableMemory;
 use exec_state::state::{Invocation, StatementSession, TriggerData};
 use parking_lot::Mutex;
-use sql::plpgsql::{Header, Parameter, Program};
+use sql_plpgsql::{Header, Parameter, Program};
 
 use self::checks::Check;
 use self::compiled::CompiledRoutine;
@@ -188,7 +188,7 @@ fn parse(
         trigger_row,
         is_event_trigger: routine.returns == RoutineType::EventTrigger,
     };
-    sql::plpgsql::parse(&routine.body, &header, &session.catalog, &session.bind_context(&[]))
+    sql_plpgsql::parse(&routine.body, &header, &session.catalog, &session.bind_context(&[]))
 }
 
 /// The type of a parameter or result in a call, with its domain if it has one.
@@ -208,7 +208,7 @@ fn signature(routine: &RoutineDescriptor, session: &StatementSession) -> String 
     }
 }
 
-/// The values of [`sql::plpgsql::TRIGGER_VARIABLES`].
+/// The values of [`sql_plpgsql::TRIGGER_VARIABLES`].
 fn trigger_values(trigger: &TriggerData, row_type: Type, session: &StatementSession) -> [Datum; 12] {
     let row = |row: &Option<Datum>| match (row, row_type.composite()) {
         (Some(Datum::Record(row)), Some(composite)) => composite.value(row.fields.clone()),

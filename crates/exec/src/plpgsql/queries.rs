@@ -6,8 +6,8 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_state::state::call_stack::sql_line;
 use parking_lot::Mutex;
-use sql::plpgsql::{CallArgument, Dynamic, Form, IntoClause, Query, Sql};
 use sql::{Parsed, StatementKind};
+use sql_plpgsql::{CallArgument, Dynamic, Form, IntoClause, Query, Sql};
 
 use super::assign::Columns;
 use super::checks::Check;
@@ -213,7 +213,7 @@ impl Interpreter<'_, '_> {
     /// EXECUTE. Its text can have several statements, and the last one gives the result.
     pub(super) async fn execute(&mut self, dynamic: &Dynamic, into: Option<&IntoClause>) -> Result<()> {
         let (statements, using) = self.dynamic_statements(dynamic).await?;
-        if statements.last().is_some_and(sql::plpgsql::is_select_into) {
+        if statements.last().is_some_and(sql_plpgsql::is_select_into) {
             let message = "EXECUTE of SELECT ... INTO is not implemented";
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
                 .hint("You might want to use EXECUTE ... INTO or EXECUTE CREATE TABLE ... AS instead."));
@@ -316,7 +316,7 @@ impl Interpreter<'_, '_> {
         }
         let outcome = self.run_plan(sql, &plan, 1).await?;
         let Some(fields) = &outcome.columns else { return Ok(()) };
-        let targets = sql::plpgsql::Targets::List(targets);
+        let targets = sql_plpgsql::Targets::List(targets);
         self.assign_row(&targets, &Columns::of(fields), outcome.rows.into_iter().next()).await
     }
 }

@@ -7,7 +7,7 @@ use datum::{ColumnType, Datum, Error, Result, Type};
 use exec_state::builtins::void;
 use exec_state::error::out_of_memory;
 use exec_state::state::call_stack::Place;
-use sql::plpgsql::{Form, Query, Sql};
+use sql_plpgsql::{Form, Query, Sql};
 
 use super::assign::Columns;
 use super::queries::in_sql;
@@ -83,7 +83,7 @@ impl Interpreter<'_, '_> {
         let ready = self.query(query).await?;
         let failed = |error| in_sql(error, Form::Statement, &ready.parsed);
         let Some(columns) = ready.planned.columns().map(Columns::of) else {
-            let tag = match sql::plpgsql::is_select_into(&ready.parsed) {
+            let tag = match sql_plpgsql::is_select_into(&ready.parsed) {
                 true => "SELECT INTO",
                 false => ready.planned.kind().command_tag().trim_end_matches(" 0"),
             };

@@ -4,7 +4,7 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_operators::Deep;
 use exec_state::state::call_stack::Place;
-use sql::plpgsql::{Action, Block, Case, LabelId, Statement, VariableId};
+use sql_plpgsql::{Action, Block, Case, LabelId, Statement, VariableId};
 
 use super::queries::in_sql;
 use super::variables::find_field;

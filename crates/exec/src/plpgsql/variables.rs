@@ -8,10 +8,10 @@ use datum::error::sqlstate;
 use datum::value::FieldNames;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use parking_lot::Mutex;
-use sql::plpgsql::{Program, Scope, VariableId};
 use sql::{VariableConflict, Variables};
 use sql_eval::Expr;
 use sql_eval::collation::calls;
+use sql_plpgsql::{Program, Scope, VariableId};
 
 use super::Value;
 

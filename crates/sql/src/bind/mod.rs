@@ -24,6 +24,7 @@ mod copy;
 pub(crate) mod ctid;
 pub(crate) mod current_of;
 mod ddl;
+pub(crate) mod declared_types;
 mod definition;
 mod definition_literals;
 mod dml;

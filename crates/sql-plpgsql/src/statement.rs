@@ -2,12 +2,12 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
+use sql::parse::ast::Pos;
+use sql::parse::lexer::Tok;
+use sql::parse::stack::{too_deep, with_stack};
 
 use super::compiler::{Compiler, syntax};
 use super::program::*;
-use crate::parse::ast::Pos;
-use crate::parse::lexer::Tok;
-use crate::stack::{too_deep, with_stack};
 
 /// Most levels of nested statements.
 const DEPTH_MAX: u32 = 200;

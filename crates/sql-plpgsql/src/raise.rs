@@ -3,11 +3,11 @@
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use smol_str::SmolStr;
+use sql::parse::ast::Pos;
 
 use super::compiler::{Compiler, syntax};
 use super::conditions;
 use super::program::*;
-use crate::parse::ast::Pos;
 
 const LEVELS: &[(&str, Level)] = &[
     ("debug", Level::Debug),

@@ -2,11 +2,11 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
+use sql::parse::ast::Pos;
+use sql::statement::FetchDirection;
 
 use super::compiler::{Compiler, syntax};
 use super::program::*;
-use crate::parse::ast::Pos;
-use crate::statement::FetchDirection;
 
 impl Compiler<'_> {
     /// The name of a cursor variable.

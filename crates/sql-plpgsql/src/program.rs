@@ -3,9 +3,9 @@
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result};
 use smol_str::SmolStr;
+use sql::{Parsed, VariableConflict};
 
 use super::names::{Names, Scope};
-use crate::{Parsed, VariableConflict};
 
 /// The index of a variable in [`Program::variables`].
 pub type VariableId = usize;
@@ -334,7 +334,7 @@ pub struct CallArgument {
 #[derive(Debug)]
 #[allow(missing_docs)]
 pub enum Direction {
-    Fixed(crate::statement::FetchDirection),
+    Fixed(sql::statement::FetchDirection),
     Forward(Sql),
     Backward(Sql),
     Absolute(Sql),

@@ -1,18 +1,18 @@
 //! [`Compiler`]: the state of the PL/pgSQL parser, and its basic operations.
 
+use catalog::CatalogView;
 use datum::error::sqlstate;
 use datum::text::parse_bool;
 use datum::{ColumnType, Error, Result, Type};
 use smol_str::SmolStr;
+use sql::parse::ast::{Name, Pos};
+use sql::parse::lexer::Tok;
+use sql::parse::parser::Parser;
+use sql::{BindContext, DeclaredTypes, VariableConflict};
 
 use super::Header;
 use super::names::{Meaning, Names, Scope};
 use super::program::*;
-use crate::VariableConflict;
-use crate::bind::Binder;
-use crate::parse::ast::{Name, Pos};
-use crate::parse::lexer::Tok;
-use crate::parse::parser::Parser;
 
 /// Most variables, labels and aliases of a routine. A name is found by a linear search.
 const NAMES_MAX: usize = 10_000;
@@ -27,8 +27,7 @@ const RESERVED: &[&str] = &[
 pub(super) struct Compiler<'a> {
     pub p: Parser<'a>,
     pub header: &'a Header<'a>,
-    /// Resolves the names of types.
-    pub binder: Binder<'a>,
+    pub types: DeclaredTypes<'a>,
     pub variables: Vec<Variable>,
     pub names: Names,
     pub scope: Scope,
@@ -44,13 +43,17 @@ pub(super) struct Compiler<'a> {
 }
 
 impl<'a> Compiler<'a> {
-    pub fn new(body: &'a str, header: &'a Header<'a>, binder: Binder<'a>) -> Result<Compiler<'a>> {
-        let session = binder.ctx.session;
-        let setting = |name: &str| session.setting(name).unwrap_or_default();
+    pub fn new(
+        body: &'a str,
+        header: &'a Header<'a>,
+        catalog: &'a dyn CatalogView,
+        context: &'a BindContext<'a>,
+    ) -> Result<Compiler<'a>> {
+        let setting = |name: &str| context.session.setting(name).unwrap_or_default();
         Ok(Compiler {
             p: Parser::new(body)?,
             header,
-            binder,
+            types: DeclaredTypes::new(catalog, context, body),
             variables: Vec::new(),
             names: Names::default(),
             scope: Scope::default(),

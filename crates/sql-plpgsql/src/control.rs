@@ -2,12 +2,12 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
+use sql::parse::ast::{Name, Pos};
+use sql::parse::lexer::Tok;
 
 use super::compiler::{Compiler, syntax};
 use super::names::Meaning;
 use super::program::*;
-use crate::parse::ast::{Name, Pos};
-use crate::parse::lexer::Tok;
 
 impl Compiler<'_> {
     /// `<<label>>`, if it follows.

@@ -20,14 +20,13 @@ mod statement;
 
 use catalog::CatalogView;
 use datum::{ColumnType, Error, Result, Type};
+use sql::BindContext;
+use sql::parse::to_characters;
 
 use self::compiler::Compiler;
 pub use self::embedded::is_select_into;
 pub use self::names::Scope;
 pub use self::program::*;
-use crate::BindContext;
-use crate::bind::Binder;
-use crate::parse::to_characters;
 
 /// What the body of a routine can refer to.
 #[derive(Clone, Debug)]
@@ -73,8 +72,7 @@ pub fn parse(
     context: &BindContext<'_>,
 ) -> Result<Program> {
     let located = |error: Error| to_characters(error, body).in_query(body);
-    let binder = Binder::new(catalog, context, body.into());
-    let mut compiler = Compiler::new(body, header, binder).map_err(located)?;
+    let mut compiler = Compiler::new(body, header, catalog, context).map_err(located)?;
     match datum::interrupt::compiling(body.len(), || compiler.routine()) {
         Ok(block) => Ok(compiler.finish(block)),
         Err(error) if error.fields().position.is_some() => Err(located(error)),

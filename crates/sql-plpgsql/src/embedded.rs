@@ -1,14 +1,14 @@
 //! SQL inside of a routine: finds where an expression or a statement ends, and parses it on its own.
 
 use datum::Result;
+use sql::parse::ast::{self, ExprKind, Pos};
+use sql::parse::keywords::K;
+use sql::parse::lexer::{Tok, Token};
+use sql::parse::parser::Parser;
+use sql::parse::{Parsed, leftmost, system_time};
 
 use super::compiler::{Compiler, syntax};
 use super::program::*;
-use crate::parse::ast::{self, ExprKind, Pos};
-use crate::parse::keywords::K;
-use crate::parse::lexer::{Tok, Token};
-use crate::parse::parser::Parser;
-use crate::parse::{Parsed, leftmost, system_time};
 
 /// Whether a statement is SELECT … INTO, which creates a table.
 pub fn is_select_into(parsed: &Parsed) -> bool {

@@ -2,13 +2,12 @@
 
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
+use sql::parse::ast::Name;
 
 use super::compiler::{Compiler, joined, syntax};
 use super::conditions;
 use super::names::Meaning;
 use super::program::*;
-use crate::bind::missing_relation;
-use crate::parse::ast::Name;
 
 impl Compiler<'_> {
     /// `[DECLARE …] BEGIN … [EXCEPTION …] END [label]`
@@ -81,7 +80,7 @@ impl Compiler<'_> {
         variable.is_constant = self.eat("constant");
         variable.ty = self.variable_type(&variable.name)?;
         if self.eat("collate") {
-            variable.ty = self.binder.with_collation(variable.ty, &self.p.qname()?)?;
+            variable.ty = self.types.with_collation(variable.ty, &self.p.qname()?)?;
         }
         let pos = self.p.pos();
         if self.eat("not") {
@@ -129,7 +128,7 @@ impl Compiler<'_> {
         let path = self.path()?;
         if !path.is_empty() && self.p.eat_op("%") {
             let ty = if self.eat("rowtype") {
-                self.row_type(&path)?
+                self.types.row_type(&path)?
             } else {
                 self.expect("type")?;
                 self.type_of(&path)?
@@ -141,7 +140,7 @@ impl Compiler<'_> {
             return Err(self.near("missing data type declaration"));
         }
         let name = self.p.type_name()?;
-        let ty = self.binder.type_of(&name)?;
+        let ty = self.types.named(&name)?;
         if ty.ty == Type::Array(&Type::Record) {
             let message = format!("variable \"{variable}\" has pseudo-type {}", ty.ty);
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
@@ -155,7 +154,7 @@ impl Compiler<'_> {
             return Ok(ty);
         }
         while self.p.eat_punct(b'[') {
-            if self.p.peek().tok == crate::parse::lexer::Tok::Integer {
+            if self.p.peek().tok == sql::parse::lexer::Tok::Integer {
                 self.p.next();
             }
             self.p.expect_punct(b']')?;
@@ -170,24 +169,13 @@ impl Compiler<'_> {
         Ok(ColumnType { ty: array.ok_or_else(missing)?, ..ty })
     }
 
-    /// The type of the rows of a table or a view, or a composite type.
-    fn row_type(&mut self, name: &[Name]) -> Result<ColumnType> {
-        if let Some(table) = self.binder.find_table(name)? {
-            return Ok(self.binder.catalog.row_type(&table).into());
-        }
-        match self.binder.user_type(name)? {
-            Some(ty) if ty.ty.is_row() => Ok(ty),
-            _ => Err(Error::new(sqlstate::UNDEFINED_TABLE, missing_relation(name).fields().message.clone())),
-        }
-    }
-
     /// The type of a variable, of a field, or of a column of a table.
     fn type_of(&mut self, path: &[Name]) -> Result<ColumnType> {
         let unknown = || syntax(format!("invalid type name \"{}%TYPE\"", joined(path)), path[0].pos);
         let row = match (self.find(path), path) {
             (Some((id, parts)), _) if parts == path.len() => return Ok(self.variables[id].ty),
             (Some((id, parts)), _) if parts + 1 == path.len() => self.variables[id].ty,
-            (_, [table @ .., _]) if !table.is_empty() => self.row_type(table).map_err(|_| unknown())?,
+            (_, [table @ .., _]) if !table.is_empty() => self.types.row_type(table).map_err(|_| unknown())?,
             _ => return Err(unknown()),
         };
         let fields = row.ty.composite().map(|composite| composite.fields()).unwrap_or_default();
