@@ -4,12 +4,10 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use lock_waits::Verdict;
 
-use super::deadlock::Cycle;
 use super::{Call, LockKey, Mode, Scope, SessionHandle, SessionLocks};
 
 /// How long a session waits for a lock.
@@ -18,8 +16,6 @@ pub struct WaitLimits {
     pub since: i64,
     /// lock_timeout
     pub lock_timeout: Option<Duration>,
-    /// deadlock_timeout
-    pub deadlock_timeout: Duration,
 }
 
 impl SessionLocks {
@@ -89,7 +85,6 @@ impl SessionLocks {
             };
         }
         let mut waiting = self.manager.waits.begin(self.pid, key.lock(mode));
-        let mut older_search = pin!(self.search_by_lists(limits.deadlock_timeout));
         let detail = loop {
             tokio::select! {
                 biased;
@@ -99,36 +94,9 @@ impl SessionLocks {
                     Verdict::Fail { detail } => break detail,
                     Verdict::Overtake { .. } => request.overtake(),
                 },
-                () = &mut older_search => {
-                    break "Sessions of several nodes wait for each other's advisory locks.".to_owned();
-                }
             }
         };
         self.forbid_retry();
         Err(Error::new(sqlstate::DEADLOCK_DETECTED, "deadlock detected").detail(detail))
-    }
-
-    /// Below cluster version 6: completes if this session must end a deadlock among advisory locks of several nodes.
-    async fn search_by_lists(&self, every: Duration) {
-        let mut seen: Option<Cycle> = None;
-        while !self.manager.version.is_active(Version::RELEASE_0_3) {
-            tokio::time::sleep(every).await;
-            if self.manager.is_sole_gateway() || !self.holds_any() {
-                continue;
-            }
-            let cycle = Box::pin(self.manager.cycle(self.pid)).await.unwrap_or_else(|error| {
-                tracing::debug!(
-                    target: crate::LOG_TARGET,
-                    %error,
-                    "cannot check for a deadlock between nodes; will try again"
-                );
-                None
-            });
-            if cycle.as_ref().zip(seen.as_ref()).is_some_and(|(now, earlier)| now.confirms(earlier)) {
-                return;
-            }
-            seen = cycle;
-        }
-        std::future::pending().await
     }
 }

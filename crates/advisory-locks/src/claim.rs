@@ -15,7 +15,6 @@ use datum::Result;
 use txn::{Coordinator, ScanOptions, Transaction, TxnOptions};
 
 use super::Host;
-use super::deadlock::{Edge, Round};
 use super::lease_records::Challenge;
 use super::{LockKey, Mode};
 
@@ -136,22 +135,6 @@ impl Claims {
             })
         });
         changed.await.map_err(|error| self.host.sql_error(&error))
-    }
-
-    /// Writes the list of this process's waiting sessions, and reads the lists of all processes.
-    pub async fn exchange(&self, number: u64, edges: Vec<Edge>) -> Result<Vec<Round>> {
-        let (node, process) = self.me();
-        let mine = Bytes::from(Round { node, process, number, edges }.encode());
-        let write = self.coordinator.run(TxnOptions::default(), |txn| {
-            let mine = mine.clone();
-            Box::pin(async move { txn.put(keys::advisory_waits(node), mine) })
-        });
-        write.await.map_err(|error| self.host.sql_error(&error))?;
-        let read = self.coordinator.run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
-            Box::pin(async move { txn.scan_all(keys::all_advisory_waits(), ScanOptions::default()).await })
-        });
-        let rows = read.await.map_err(|error| self.host.sql_error(&error))?;
-        rows.iter().map(|(_, value)| Round::decode(value)).collect()
     }
 
     /// The other nodes that have claims.

@@ -17,8 +17,7 @@
 //! A process holds its claims under a lease. If it cannot renew the lease, it ends the sessions that hold locks
 //! (`manager/lease.rs`). Only after that do other nodes remove its claims (`manager/revocation.rs`).
 //!
-//! The waits are part of the cluster's graph ([`lock_waits`]), which finds deadlocks. Below cluster version 6 that graph
-//! has only the waits of one node, and `deadlock.rs` searches among the advisory locks of all nodes.
+//! The waits are part of the cluster's graph ([`lock_waits`]), which finds deadlocks.
 //!
 //! Among the sessions of one process a lock is passed on in memory, in the order of the requests. A claim is kept for
 //! a moment after its last use, so that taking the same lock again is cheap. A waiter for a lock of another process
@@ -29,7 +28,6 @@
 
 mod call;
 mod claim;
-mod deadlock;
 mod host;
 mod lease_records;
 mod manager;

@@ -23,7 +23,6 @@ use base::NodeId;
 use base::backoff::Backoff;
 use base::env::Env;
 use base::map::HashMap;
-use base::version::ClusterVersion;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use lock_waits::{Blocker, Extent, Hindrance, Holders, Lock, Party, Waits};
@@ -37,7 +36,6 @@ pub use self::revocation::Peers;
 use self::turns::Contest;
 pub use self::turns::{Announcement, Usage};
 use super::claim::{Claims, VoidClaims};
-use super::deadlock::{Cycle, Edge};
 use super::lease_records::LeaseRecords;
 use super::{Announcer, Host, LockKey, Mode, SessionHandle};
 
@@ -71,7 +69,6 @@ pub struct Manager {
     /// Has [`DROPS_MAX`] permits.
     dropping: Semaphore,
     env: Env,
-    pub(super) version: ClusterVersion,
     pub(super) waits: Arc<Waits>,
     pub(super) host: Arc<dyn Host>,
     announcer: OnceLock<Weak<dyn Announcer>>,
@@ -81,8 +78,6 @@ pub struct Manager {
 #[derive(Default)]
 struct Inner {
     entries: HashMap<LockKey, Entry>,
-    /// The lock that each waiting session waits for.
-    waiting: HashMap<i32, LockKey>,
     held: usize,
     /// The last ticket that this process has given out or heard of.
     next: u64,
@@ -208,7 +203,6 @@ impl Inner {
                 }
             };
             let Some(waiter) = entry.waiters.remove(i) else { return };
-            self.waiting.remove(&pid);
             if waiter.answer.send(Ok(answer)).is_ok() && answer {
                 entry.holders.push(Holder { id: waiter.id, pid, mode, session: waiter.session });
                 self.held += 1;
@@ -232,26 +226,11 @@ impl Inner {
             return false;
         }
         for waiter in refused.into_iter().rev().filter_map(|at| entry.waiters.remove(at)) {
-            self.waiting.remove(&waiter.pid);
             // The session may have stopped waiting.
             let _stopped = waiter.answer.send(answer.clone());
         }
         self.grant(key);
         true
-    }
-
-    /// The locks that waiting sessions hold.
-    fn edges(&self) -> Vec<Edge> {
-        let wanted = |pid: i32| {
-            let key = *self.waiting.get(&pid)?;
-            let waiter = self.entries.get(&key)?.waiters.iter().find(|waiter| waiter.pid == pid)?;
-            Some((key, waiter.mode))
-        };
-        let held = self.entries.iter().flat_map(|(key, entry)| entry.holders.iter().map(move |h| (*key, h)));
-        held.filter_map(|(key, held)| {
-            Some(Edge { pid: held.pid, held: (key, held.mode), wanted: wanted(held.pid)? })
-        })
-        .collect()
     }
 
     fn release(&mut self, key: LockKey, pid: i32, mode: Mode) {
@@ -268,7 +247,6 @@ impl Manager {
     pub fn new(
         coordinator: &Arc<Coordinator>,
         env: Env,
-        version: ClusterVersion,
         waits: Arc<Waits>,
         host: Arc<dyn Host>,
     ) -> Arc<Manager> {
@@ -278,7 +256,6 @@ impl Manager {
             fencing: Semaphore::new(1),
             dropping: Semaphore::new(DROPS_MAX),
             env,
-            version,
             waits,
             host,
             announcer: OnceLock::new(),
@@ -364,7 +341,6 @@ impl Manager {
             answer,
         };
         inner.entries.entry(key).or_default().waiters.push_back(waiter);
-        inner.waiting.insert(pid, key);
         self.settle(&mut inner, key);
         Ok(LockRequest {
             manager: self.clone(),
@@ -382,20 +358,6 @@ impl Manager {
         let mut inner = self.inner.lock();
         inner.release(key, pid, mode);
         self.settle(&mut inner, key);
-    }
-
-    /// Finds a deadlock over advisory locks of several processes in which this session must get the error.
-    ///
-    /// # Errors
-    /// If the lists of the processes cannot be read or written.
-    pub(crate) async fn cycle(&self, pid: i32) -> Result<Option<Cycle>> {
-        let (number, edges) = {
-            let mut inner = self.inner.lock();
-            inner.next += 1;
-            (inner.next, inner.edges())
-        };
-        let rounds = self.claims.exchange(number, edges).await?;
-        Ok(Cycle::through((self.claims.me().0, pid), &rounds))
     }
 
     /// Every lock that is held or waited for.
@@ -680,7 +642,6 @@ impl Drop for LockRequest {
             && let Some(at) = entry.waiters.iter().position(|waiter| waiter.id == self.id)
         {
             entry.waiters.remove(at);
-            inner.waiting.remove(&self.pid);
         } else if let Ok(Ok(true)) = answered.try_recv() {
             inner.release(self.key, self.pid, self.mode);
         }

@@ -22,7 +22,7 @@
 //!   02 a s <id>, 02 a t <id>       statistics of a table that were taken in the background, and their time
 //!   02 a u <scope> <node> <id>     what a node has counted of a table, an index or a database
 //!   02 a v <row or table>          only deleted: a row has got another primary key
-//!   02 a w <node>                  sessions of the node that wait for advisory locks, and the locks that they hold
+//!   02 a w <node>                  no longer used: up to cluster version 5, the node's waits for advisory locks
 //!   02 a x <name>                  an external connection
 //!   02 a z                         never written: commits of very wide rows lock it to take turns (`txn::wide_rows`)
 //!   02 a n <node>                  the last heartbeat of a gateway node with temporary schemas
@@ -313,18 +313,6 @@ pub fn advisory_lock(database: DescriptorId, pair: bool, value: i64) -> Key {
     key.push(u8::from(pair));
     put_u64(&mut key, value as u64);
     Key::from(key)
-}
-
-/// The list of a node's sessions that wait for advisory locks.
-pub fn advisory_waits(node: NodeId) -> Key {
-    let mut key = apart(b'w');
-    put_u64(&mut key, node.0);
-    Key::from(key)
-}
-
-/// These lists of all nodes.
-pub fn all_advisory_waits() -> Span {
-    Span::prefix(Key::from(apart(b'w')))
 }
 
 /// All advisory locks.

@@ -3,13 +3,11 @@
 use base::TxnId;
 use base::map::HashMap;
 use catalog::DescriptorId;
-use lock_waits::{Blocker, Hindrance, Mode, Object, Owner, Party, Question, Report, Wait};
 use proto::SessionStatus;
 use serde::{Deserialize, Serialize};
 use system_views::{Lock, LockTarget};
 
 use crate::node::Node;
-use crate::time::from_postgres;
 
 /// A session that works, is in a transaction, or holds advisory locks.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -70,45 +68,4 @@ impl Node {
         };
         self.statuses_here().into_iter().filter_map(busy).collect()
     }
-}
-
-/// What the sessions of a node below cluster version 6 add to the graph of waits. Such a node does not tell the order
-/// of its queues.
-pub fn report_of(sessions: &[BusySession], question: &Question) -> Report {
-    let mut report = Report::default();
-    let mut holders: HashMap<Object, Vec<(i32, bool)>> = HashMap::default();
-    for BusySession { status, txn, advisory } in sessions {
-        let (pid, age) = (status.pid, from_postgres(status.query_start));
-        let patience = (status.state == "active").then(Default::default);
-        report.owners.push(Owner { pid, txn: *txn, age, patience });
-        for lock in advisory {
-            let object = Object::Advisory { database: lock.key.0, key: lock.key.1 };
-            if lock.granted {
-                holders.entry(object).or_default().push((pid, lock.exclusive));
-            } else {
-                let lock = lock_waits::Lock {
-                    object,
-                    mode: if lock.exclusive { Mode::Exclusive } else { Mode::Share },
-                };
-                report.waits.push(Wait {
-                    id: 0,
-                    party: Party::Session(pid),
-                    age,
-                    lock,
-                    blockers: Vec::new(),
-                });
-            }
-        }
-    }
-    for (pid, lock) in &question.sessions {
-        let all = holders.get(&lock.object).into_iter().flatten();
-        let conflicting = all.filter(|(_, exclusive)| *exclusive || lock.mode == Mode::Exclusive);
-        let blocker = |(pid, _): &(i32, bool)| Blocker {
-            party: Party::Session(*pid),
-            hindrance: Hindrance::Holds,
-            grant: 0,
-        };
-        report.blockers.push((*pid, lock.clone(), conflicting.map(blocker).collect()));
-    }
-    report
 }

@@ -277,13 +277,8 @@ impl Node {
         let digest_key = DigestKey(parts.env.secret_rng().next_u128());
         let started = to_postgres(parts.env.clock().wall());
         let waits = lock_waits::Waits::new(parts.coordinator.node(), parts.env.clone(), registry);
-        let advisory = Manager::new(
-            &parts.coordinator,
-            parts.env.clone(),
-            parts.version.clone(),
-            waits.clone(),
-            Arc::new(AdvisoryHost),
-        );
+        let advisory =
+            Manager::new(&parts.coordinator, parts.env.clone(), waits.clone(), Arc::new(AdvisoryHost));
         waits.add_holders(Arc::<Manager>::downgrade(&advisory));
         let catalog = StoredCatalog::new(&parts.coordinator, &parts.env);
         let layouts = LayoutCache::new(catalog.clone(), parts.memory.bytes_max());

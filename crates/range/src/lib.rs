@@ -58,4 +58,4 @@ pub use replica_leases::{LeaseHolding, NotedRead, ReadState, read_leased};
 pub use roster::Roster;
 pub use settings::{Coordinators, Owner, Settings};
 pub use state::{decode_threshold, encode_threshold, frozen_for, is_mergeable, put_split};
-pub use wait_graph::{WaitGraph, Waits, victims, waits_without_rows};
+pub use wait_graph::{WaitGraph, Waits};

@@ -8,13 +8,12 @@
 //! ```
 //!
 //! If a member of the cycle only stands in a queue, it overtakes instead (K11). Cycles through several nodes, or through
-//! other kinds of locks, are found by [`lock_waits`], to which this graph reports. Below cluster version 6 a node
-//! finds the former with [`victims`].
+//! other kinds of locks, are found by [`lock_waits`], to which this graph reports.
 
 mod edges;
 mod report;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
 
 use base::map::HashMap;
@@ -28,7 +27,6 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use self::edges::Edges;
-pub use self::report::waits_without_rows;
 
 /// The number of failed waits that are kept, so that their errors can name the cycle.
 const FAILED_MAX: usize = 64;
@@ -72,27 +70,6 @@ struct Place {
 /// Each waiting transaction, the start of its first attempt, and the transactions that it waits for.
 pub type Waits = Vec<(TxnId, Timestamp, Vec<TxnId>)>;
 
-/// Chooses the youngest transaction of each cycle, so that all nodes choose the same. A retry keeps the age of the
-/// first attempt, and the oldest transaction is never chosen. So every transaction succeeds in the end.
-pub fn victims(waits: &Waits) -> BTreeSet<TxnId> {
-    let mut edges = Edges::default();
-    waits.iter().for_each(|(waiter, _, targets)| edges.add(*waiter, targets));
-    // Otherwise each waiter of a long queue would search that queue.
-    edges.trim(
-        waits.iter().flat_map(|(waiter, _, targets)| targets.iter().chain([waiter])).copied().collect(),
-    );
-    let by_age: BTreeSet<_> = waits.iter().map(|(waiter, age, _)| (*age, *waiter)).collect();
-    let mut victims = BTreeSet::new();
-    for (_, txn) in by_age.into_iter().rev() {
-        if edges.is_in_cycle(txn) {
-            victims.insert(txn);
-            let neighbours = edges.remove_txn(txn);
-            edges.trim(neighbours);
-        }
-    }
-    victims
-}
-
 /// The transactions that a transaction waits for.
 pub(crate) type Targets = SmallVec<TxnId, 4>;
 
@@ -129,14 +106,6 @@ impl WaitGraph {
             (!targets.is_empty()).then(|| (*txn, places[0].age, targets.to_vec()))
         };
         inner.waits.iter().filter_map(wait).collect()
-    }
-
-    /// Makes these transactions fail, if they wait here.
-    pub fn condemn(&self, victims: &BTreeSet<TxnId>) {
-        let inner = self.inner.lock();
-        for place in victims.iter().filter_map(|victim| inner.waits.get(victim)).flatten() {
-            place.mailbox.post(Verdict::Fail { detail: String::new() });
-        }
     }
 
     /// A wait begins, without targets. The mailbox tells it if it has to end a cycle.
@@ -245,25 +214,8 @@ impl Inner {
 mod tests {
     use futures::FutureExt as _;
     use lock_waits::RowWaits as _;
-    use proptest::prelude::*;
 
     use super::*;
-
-    #[test]
-    fn of_each_circle_one_gives_way() {
-        // The greater the number, the younger the transaction.
-        let age = |txn: u128| Timestamp { wall: txn as u64, ..Timestamp::default() };
-        let wait = |(a, b): &(u128, u128)| (TxnId(*a), age(*a), vec![TxnId(*b)]);
-        let waits = |edges: &[(u128, u128)]| edges.iter().map(wait).collect();
-        let found = |edges| victims(&waits(edges)).into_iter().map(|txn| txn.0).collect::<Vec<_>>();
-        assert_eq!(found(&[(1, 2), (2, 3), (3, 4)]), []);
-        assert_eq!(found(&[(1, 2), (2, 1), (7, 8), (8, 9), (9, 7), (10, 1)]), [2, 9]);
-        // One victim breaks both cycles.
-        assert_eq!(found(&[(1, 5), (5, 1), (5, 2), (2, 5)]), [5]);
-        // The age decides, whatever the transaction's current id is.
-        let renamed = vec![(TxnId(9), age(1), vec![TxnId(2)]), (TxnId(2), age(2), vec![TxnId(9)])];
-        assert_eq!(victims(&renamed), [TxnId(2)].into());
-    }
 
     /// Begins a wait for these transactions. Returns its id and mailbox, unless it is refused.
     fn wait(
@@ -302,38 +254,6 @@ mod tests {
         assert!(wait(&graph, 3, 1, false).is_some());
         let verdicts: Vec<_> = queued.iter().filter_map(|mailbox| mailbox.next().now_or_never()).collect();
         assert_eq!(verdicts, [Verdict::Overtake { party: Party::Txn(TxnId(3)) }]);
-    }
-
-    /// Whether a path of at most `steps` edges exists.
-    fn reaches(edges: &BTreeSet<(u128, u128)>, from: u128, to: u128, steps: u32) -> bool {
-        steps > 0 && edges.iter().any(|(a, b)| *a == from && (*b == to || reaches(edges, *b, to, steps - 1)))
-    }
-
-    proptest! {
-        #[test]
-        fn the_youngest_of_each_remaining_cycle_is_a_victim(
-            mut edges in proptest::collection::btree_set((0u128..7, 0u128..7), 0..14)
-        ) {
-            let waits = edges.iter().map(|(a, b)| (TxnId(*a), Timestamp::ZERO, vec![TxnId(*b)])).collect();
-            let mut expected = BTreeSet::new();
-            while let Some(victim) = (0..7).rfind(|txn| reaches(&edges, *txn, *txn, 7)) {
-                edges.retain(|(waiter, _)| *waiter != victim);
-                expected.insert(TxnId(victim));
-            }
-            prop_assert_eq!(victims(&waits), expected);
-        }
-    }
-
-    /// A search from each waiter would take a billion steps.
-    #[test]
-    fn a_cycle_is_found_beside_a_very_long_queue() {
-        let graph = WaitGraph::new();
-        for txn in 1..50_000 {
-            assert!(wait(&graph, txn, txn - 1, false).is_some());
-        }
-        let mut waits = graph.all();
-        waits.push((TxnId(0), Timestamp::ZERO, vec![TxnId(20_000)]));
-        assert_eq!(victims(&waits), [TxnId(20_000)].into());
     }
 
     #[test]

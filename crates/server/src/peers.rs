@@ -4,7 +4,7 @@
 //! - Requests to ranges: [`range_transport`], [`batches`], [`bundles`], [`forwarded_commits`].
 //! - Questions about ranges, transactions and nodes: [`range_status`], [`txn_status`], [`inspection`].
 //! - Signals and notifications for sessions at other nodes: [`gateways`], [`notifications`].
-//! - Deadlocks over several nodes: [`wait_peers`], [`deadlocks`].
+//! - Deadlocks over several nodes: [`wait_peers`].
 //! - Lines in the log about nodes and quorums that are lost: [`outage_log`].
 
 pub(crate) mod absent_nodes;
@@ -16,7 +16,6 @@ mod call_counts;
 pub mod call_service;
 pub mod calls;
 mod commit_notices;
-pub mod deadlocks;
 pub mod forwarded_commits;
 pub mod gateways;
 pub mod inspection;

@@ -60,10 +60,6 @@ impl Manager {
         self.inner.lock().lease.is_sole_gateway = is_sole;
     }
 
-    pub fn is_sole_gateway(&self) -> bool {
-        self.inner.lock().lease.is_sole_gateway
-    }
-
     /// Whether the process has a lease. If that has just expired, this ends the holders (AL1).
     pub fn check_lease(self: &Arc<Self>) -> bool {
         self.live_renewal(&mut self.inner.lock()).is_some()

@@ -84,11 +84,7 @@ impl StatementSession {
     /// Executes an advisory lock call that a row waits for.
     async fn do_advisory(&self, call: Call) -> Result<()> {
         let lock_timeout = self.shared.rare_settings().lock_timeout;
-        let limits = WaitLimits {
-            since: self.node.now(),
-            lock_timeout,
-            deadlock_timeout: self.shared.deadlock_timeout(),
-        };
+        let limits = WaitLimits { since: self.node.now(), lock_timeout };
         let session: Arc<dyn SessionHandle> = Arc::new(self.shared.cancel.clone());
         let called = self.shared.advisory.call(call, limits, &session).await;
         let (done, warning) = called.inspect_err(|error| self.shared.count_if_deadlock(error))?;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use LockStrength::{KeyShare, NoKeyUpdate, Share, Update};
 use base::env::Rng;
 use futures::FutureExt as _;
+use lock_waits::RowWaits as _;
 use proto::BoxFuture;
 
 use super::tests::{BOUND, key, table, txn};
@@ -122,7 +123,8 @@ async fn a_victim_fails_although_other_holders_change() {
     let table = table();
     assert!((1..3).all(|id| ask(&table, "k", id, KeyShare).is_none()));
     let victim = ask(&table, "k", 3, Update).expect("it waits");
-    table.waits.condemn(&[TxnId(3)].into());
+    let wait = table.waits.report(None).pop().expect("its wait is reported");
+    table.waits.post(TxnId(3), wait.id, lock_waits::Verdict::Fail { detail: String::new() });
     table.release_txn(TxnId(2));
     assert_eq!(victim.await, Err(KvError::Deadlock { key: key("k") }));
 }

@@ -44,23 +44,6 @@ impl Edges {
         let waiters: HashSet<TxnId> = self.waiters.reachable(txn).collect();
         self.targets.reachable(txn).filter(|target| waiters.contains(target)).collect()
     }
-
-    /// Removes a transaction. Returns its neighbours.
-    pub fn remove_txn(&mut self, txn: TxnId) -> Vec<TxnId> {
-        let (targets, waiters) = (self.targets.of(txn).to_vec(), self.waiters.of(txn).to_vec());
-        self.remove(txn, &targets);
-        waiters.iter().rev().for_each(|waiter| self.remove(*waiter, &[txn]));
-        [targets, waiters].concat()
-    }
-
-    /// Removes those of `todo` that have no targets or no waiters, and goes on with their neighbours. All cycles stay.
-    pub fn trim(&mut self, mut todo: Vec<TxnId>) {
-        while let Some(txn) = todo.pop() {
-            if self.targets.of(txn).is_empty() || self.waiters.of(txn).is_empty() {
-                todo.extend(self.remove_txn(txn));
-            }
-        }
-    }
 }
 
 /// The edges in one direction.

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use base::{Key, TxnId};
+use base::TxnId;
 use lock_waits::{Blocker, Hindrance, Lock, Mode, Object, Party, RowWaits, Verdict, Wait};
 use proto::LockStrength;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::{Place, WaitGraph, WaitId, Waits};
+use super::{Place, WaitGraph, WaitId};
 
 impl RowWaits for WaitGraph {
     fn watch(&self, alarm: Arc<Notify>) {
@@ -61,16 +61,4 @@ impl Place {
             blockers: self.targets.iter().map(blocker).collect(),
         }
     }
-}
-
-/// The waits that a node below cluster version 6 reports. They say who blocks whom, but name no row and no wait.
-pub fn waits_without_rows(waits: Waits) -> impl Iterator<Item = Wait> {
-    let blocker = |txn| Blocker { party: Party::Txn(txn), hindrance: Hindrance::Holds, grant: 0 };
-    waits.into_iter().map(move |(txn, age, targets)| Wait {
-        id: 0,
-        party: Party::Txn(txn),
-        age,
-        lock: Lock { object: Object::Row(Key::MIN), mode: Mode::Exclusive },
-        blockers: targets.into_iter().map(blocker).collect(),
-    })
 }

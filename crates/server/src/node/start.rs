@@ -56,7 +56,7 @@ use crate::peers::range_status::RangeStatuses;
 use crate::peers::range_transport::{RaftTransport, RangeTransport};
 use crate::peers::txn_status::{LocalSql, TxnStatus};
 use crate::peers::wait_peers::WaitPeers;
-use crate::peers::{Peers, deadlocks, outage_log, write_pressure};
+use crate::peers::{Peers, outage_log, write_pressure};
 use crate::placement::balancer::Balancer;
 use crate::placement::overview::Overview;
 use crate::placement::reporter::Reporter;
@@ -972,7 +972,6 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         };
         self.spawn("balancer", balancer.run(stop.clone()));
         self.spawn("checks", repair.clone().run(self.config.check_interval, stop.clone()));
-        self.spawn("older-deadlocks", deadlocks::run(peers, waits, stop));
         let (sessions, stop_accepting) = (listen::Connections::default(), CancellationToken::new());
         let accepting =
             listen::sql(sql_port.listener, gateway.clone(), sessions.clone(), stop_accepting.clone());

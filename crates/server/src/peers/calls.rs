@@ -69,8 +69,8 @@ calls! {
         => node.ranges.local(&span).await.unwrap_or_default();
     /// Timestamps that the sender has closed, for ranges of which the node has a replica.
     Closed closed(closed: Vec<Closed>) -> (), Purpose::ClosedTimestamp => node.store().learn_closed(&closed);
-    /// The waits for row locks in ranges that the node leads.
-    Waits waits -> range::Waits, Purpose::Deadlock => node.waits.all();
+    /// Replaced by [`Call::WaitReport`].
+    RetiredWaits retired_waits -> (), Purpose::Deadlock => retired()?;
     /// Whether the session with this process id is at the node and has received the signal.
     Signal signal(pid: i32, signal: SessionSignal) -> bool, Purpose::Session
         => node.sql().is_ok_and(|sql| sql.signal_here(pid, signal));
