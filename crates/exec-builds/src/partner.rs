@@ -203,7 +203,7 @@ impl<'a> Partner<'a> {
             txn::Error::Unknown { .. } => serialization_failure(),
             error => from_txn(&error),
         })?;
-        let job = OwnedJob::new(self.node, id, Arc::new(details), false);
+        let job = OwnedJob::new(&self.node.env, &self.node.durable_jobs, id, Arc::new(details), false);
         self.shared.builds.add(job.clone());
         Ok(job)
     }

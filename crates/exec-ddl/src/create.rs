@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
-use exec_state::audit::Classes;
+use exec_state::audit_classes::Classes;
 use sql::statement::*;
 
 use super::Ddl;

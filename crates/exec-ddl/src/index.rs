@@ -156,7 +156,7 @@ async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>)
     let layout = cx.layout(table)?;
     let mut scan = super::rewrite::TableScan::new(table, cx)?;
     let (mut prefixes, mut memory) = (HashSet::default(), cx.state.memory.reservation());
-    let mut shown = BlockingBuild::begin(table, index, cx.session());
+    let mut shown = BlockingBuild::begin(table, index, &cx.node.catalog.latest(), &cx.session().shared);
     while let Some(rows) = scan.next(cx).await? {
         shown.next_rows(rows.len());
         if let Some(inverted) = layout.inverted.iter().find(|i| i.id == index) {

@@ -21,7 +21,8 @@ pub struct AsOwner<'c, 'e> {
 impl<'c, 'e> AsOwner<'c, 'e> {
     /// For maintenance of the table: a security-restricted operation.
     pub fn restricted(table: &TableDescriptor, cx: &'c mut Cx<'e>) -> AsOwner<'c, 'e> {
-        let role = FixedRole::owner_of(table, cx.session()).restricted();
+        let role =
+            FixedRole::owner_of(table, &cx.session().shared, &cx.session().catalog.snapshot).restricted();
         AsOwner::with(Some(role), table, cx)
     }
 
@@ -32,7 +33,8 @@ impl<'c, 'e> AsOwner<'c, 'e> {
         runs_code: bool,
         cx: &'c mut Cx<'e>,
     ) -> AsOwner<'c, 'e> {
-        let role = runs_code.then(|| FixedRole::owner_of(table, cx.session()));
+        let role = runs_code
+            .then(|| FixedRole::owner_of(table, &cx.session().shared, &cx.session().catalog.snapshot));
         AsOwner::with(role, table, cx)
     }
 

@@ -95,7 +95,12 @@ impl KeptRows {
             (first, start, bytes) = (next, encoded.len(), 0);
             if start as u64 >= WRITTEN_PAGES.get() * page_bytes || next == self.len {
                 self.file
-                    .append(std::mem::take(&mut encoded), node, &self.session, &self.session.counters)
+                    .append(
+                        std::mem::take(&mut encoded),
+                        &node.temp_files,
+                        &self.session,
+                        &self.session.counters,
+                    )
                     .await?;
                 start = 0;
             }
@@ -171,7 +176,8 @@ impl KeptRows {
     async fn load(&self, row: usize, node: &Node) -> Result<(usize, Batch)> {
         let index = self.pages.partition_point(|page| page.first <= row).saturating_sub(1);
         let page = self.pages.get(index).ok_or_else(corrupt)?;
-        let rows = take_rows(&self.file.read(page.at, page.bytes, node).await?, self.tail.width())?;
+        let rows =
+            take_rows(&self.file.read(page.at, page.bytes, &node.temp_files).await?, self.tail.width())?;
         if row - page.first < rows.len() { Ok((page.first, rows)) } else { Err(corrupt()) }
     }
 }

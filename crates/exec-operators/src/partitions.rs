@@ -111,7 +111,7 @@ impl Partitions {
             part.blocks.push_back((self.file.size() + blocks.len() as u64, part.buffer.len()));
             blocks.extend(std::mem::take(&mut part.buffer));
         }
-        self.file.append(blocks, cx.node, &cx.state.session.shared, cx.counters()).await?;
+        self.file.append(blocks, &cx.node.temp_files, &cx.state.session.shared, cx.counters()).await?;
         cx.yield_point().await
     }
 
@@ -151,7 +151,7 @@ impl Partition {
             blocks.push((at, length));
             total += length;
         }
-        if total == 0 { Ok(Vec::new()) } else { self.file.read_blocks(blocks, cx.node).await }
+        if total == 0 { Ok(Vec::new()) } else { self.file.read_blocks(blocks, &cx.node.temp_files).await }
     }
 }
 

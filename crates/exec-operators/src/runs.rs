@@ -47,7 +47,12 @@ impl Run {
 
     async fn flush(&mut self, cx: &Cx<'_>) -> Result<()> {
         self.file
-            .append(std::mem::take(&mut self.buffer), cx.node, &cx.state.session.shared, cx.counters())
+            .append(
+                std::mem::take(&mut self.buffer),
+                &cx.node.temp_files,
+                &cx.state.session.shared,
+                cx.counters(),
+            )
             .await?;
         cx.yield_point().await
     }
@@ -65,7 +70,7 @@ impl Run {
                 return if rest.is_empty() { Ok(None) } else { Err(corrupt()) };
             }
             let wanted = left.min(block_bytes(cx.state.work_mem).max(length) as u64);
-            let block = Box::pin(self.file.read(self.read, wanted as usize, cx.node)).await?;
+            let block = Box::pin(self.file.read(self.read, wanted as usize, &cx.node.temp_files)).await?;
             (self.buffer, self.at) = ([rest, &block].concat(), 0);
             self.read += wanted;
             cx.yield_point().await?;

@@ -7,7 +7,9 @@
 //! return boxed futures and are not generic, and the path of a statement is compiled here only.
 
 use std::ops::Range;
+use std::sync::Arc;
 
+use catalog::Snapshot;
 use datum::{Batch, ColumnType, Datum, Error, FormatSettings};
 use proto::BoxFuture;
 
@@ -31,7 +33,7 @@ pub struct Startup {
     /// The result of the TLS handshake, if there was one.
     pub tls: Option<security::Encrypted>,
     /// The catalog of the client's credentials, if it was authenticated.
-    pub catalog: Option<crate::LoginCatalog>,
+    pub catalog: Option<LoginCatalog>,
     /// The method and the identity of the authentication, if the client has proved one.
     pub system_user: Option<String>,
 }
@@ -197,3 +199,15 @@ pub struct ClientGone;
 
 // The gateway also calls `Session::fail(&mut self)` (async) when it finds an error itself (a message that is too long
 // or not UTF-8, a wrong Describe target). It fails an open transaction as a statement's error would.
+
+/// The catalog that a client was authenticated with. The password and the session must belong to one role, even if
+/// the name passes to another role meanwhile.
+#[derive(Clone)]
+pub struct LoginCatalog(pub(crate) Arc<Snapshot>);
+
+impl std::fmt::Debug for LoginCatalog {
+    /// A catalog contains verifiers, which must not get into a log.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "catalog {}", self.0.version)
+    }
+}

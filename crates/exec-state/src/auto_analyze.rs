@@ -12,20 +12,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::Key;
-use base::map::HashMap;
 use catalog::{
     DescriptorId, RelationKind, SessionCatalog, Snapshot, TableDescriptor, TableLayout, encoding, keys,
 };
 use datum::Result;
-use parking_lot::Mutex;
 use proto::BoxFuture;
 use system_views::{Counter, CounterReport};
-use txn::{OwnWrites, Read, TxnOptions};
+use txn::{OwnWrites, Read};
 
 use crate::analyzer::Analyzer;
 use crate::counters::Analysis;
-use crate::error::{corrupt, from_txn};
+use crate::error::corrupt;
 use crate::node::Node;
 
 base::threshold! {
@@ -42,20 +39,6 @@ const CHANGED_MIN: (f64, f64) = (500.0, 0.1);
 const ROWS_MIN: f64 = 1000.0;
 /// A round deletes the statistics of at most so many dropped tables.
 const ORPHANS_PER_ROUND: usize = 1000;
-
-/// What a node keeps between its rounds.
-#[derive(Default)]
-pub(crate) struct Analyses(Mutex<State>);
-
-#[derive(Default)]
-struct State {
-    /// A round has looked at the changes from before the start of the node.
-    knows_saved_changes: bool,
-    /// The next round tries these again.
-    failed: Vec<DescriptorId>,
-    /// [`Counter::Changes`] of each table when it was last found to have fewer rows than [`ROWS_MIN`].
-    too_small: HashMap<DescriptorId, i64>,
-}
 
 /// Whether a table is of a kind that is analyzed in the background.
 fn is_analyzed(table: &TableDescriptor, snapshot: &Snapshot) -> bool {
@@ -198,21 +181,5 @@ impl Node {
             self.catalog.remove_statistics(&tables);
         }
         Ok(())
-    }
-
-    /// Writes and deletes system keys in one transaction.
-    pub fn write(&self, writes: Vec<(Key, Option<Vec<u8>>)>) -> BoxFuture<'_, Result<()>> {
-        Box::pin(async move {
-            let done = self.coordinator.run(TxnOptions::default(), |tx| {
-                let writes = writes.clone();
-                Box::pin(async move {
-                    writes.into_iter().try_for_each(|(key, value)| match value {
-                        Some(value) => tx.put(key, value.into()),
-                        None => tx.delete(key),
-                    })
-                })
-            });
-            done.await.map_err(|error| from_txn(&error))
-        })
     }
 }

@@ -1,9 +1,10 @@
-//! [`BusySession`]: a session with its transaction and its advisory locks, as other nodes are told.
+//! [`BusySession`]: a session with its transaction and its advisory locks, as other nodes are told. [`NodeLocks`]
+//! has the other locks of a node.
 
 use base::TxnId;
 use base::map::HashMap;
 use catalog::DescriptorId;
-use proto::SessionStatus;
+use proto::{RowLockStatus, SessionStatus};
 use serde::{Deserialize, Serialize};
 use system_views::{Lock, LockTarget};
 
@@ -68,4 +69,15 @@ impl Node {
         };
         self.statuses_here().into_iter().filter_map(busy).collect()
     }
+}
+
+/// What pg_locks shows of some nodes besides their sessions.
+#[derive(Default, Serialize, Deserialize)]
+pub struct NodeLocks {
+    /// The row locks in the ranges that they lead.
+    pub rows: Vec<RowLockStatus>,
+    /// The process id of each session that waits for an advisory lock, and when it began to wait.
+    pub advisory_waits: Vec<(i32, i64)>,
+    /// The table locks of their sessions.
+    pub tables: Vec<table_locks::LockStatus>,
 }

@@ -18,13 +18,14 @@ use txn::TxnOptions;
 
 use crate::node::Node;
 use crate::planted::{self, Bug};
-use crate::state::{ReadsAt, Tx, transaction};
+use crate::state::{ReadsAt, Tx};
+use crate::stored_catalog;
 
 impl Node {
     /// The order of a database now.
     pub fn change_order(&self, database: DescriptorId) -> BoxFuture<'_, Result<ChangeOrder>> {
         Box::pin(async move {
-            Ok(transaction::begin(&self.catalog, TxnOptions::default()).await?.1.change_order(database))
+            Ok(stored_catalog::begin(&self.catalog, TxnOptions::default()).await?.1.change_order(database))
         })
     }
 

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use base::thresholds::{self, Entry, Unit};
 use bytes::Bytes;
 use catalog::{Snapshot, keys};
-use datum::{Datum, Error, Result, Type};
+use datum::{Datum, Error, Result};
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use proto::wire::message;
@@ -93,15 +93,6 @@ fn find_setting(name: &str) -> Result<&'static Entry> {
     thresholds::find(name).ok_or_else(|| Error::internal("a cluster setting is not registered"))
 }
 
-/// The type of the column of SHOW CLUSTER SETTING.
-pub(crate) fn column_type(name: &str) -> Type {
-    match thresholds::find(name).map(|entry| entry.unit) {
-        Some(Unit::Switch) => Type::Bool,
-        Some(Unit::Count) => Type::Int8,
-        Some(Unit::Bytes | Unit::Time) | None => Type::Text,
-    }
-}
-
 impl Node {
     /// Stores a value for all nodes, or removes it. This node uses the result when the call returns.
     pub fn set_cluster_setting<'a>(
@@ -138,7 +129,7 @@ impl Node {
         })
     }
 
-    /// The result of SHOW CLUSTER SETTING, which has the [`column_type`].
+    /// The result of SHOW CLUSTER SETTING. [`crate::job_rows`] has the type of its column.
     pub fn show_cluster_setting<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Datum>> {
         Box::pin(async move {
             let entry = find_setting(name)?;

@@ -13,9 +13,6 @@ use crate::state::SessionShared;
 /// Shows a COPY until it is dropped.
 pub struct CopyProgress(Arc<Mutex<CopyStatus>>);
 
-/// The COPY statements of a node. The next one to begin removes those that have ended.
-pub(crate) type Copies = Mutex<Vec<Weak<Mutex<CopyStatus>>>>;
-
 impl CopyProgress {
     pub fn begin(
         node: &Node,

@@ -2,39 +2,16 @@
 
 use std::sync::Arc;
 
-use base::map::HashMap;
-use catalog::{DescriptorId, Snapshot, TypeDescriptor};
+use catalog::DescriptorId;
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, Result, cast};
-use parking_lot::Mutex;
-use sql_eval::{EvalContext, Expr};
+use datum::{Datum, Error, Result, cast};
+use sql_eval::EvalContext;
 
+use crate::domain_cache::Rules;
 use crate::state::StatementSession;
 
 /// Most levels of domains whose constraints cast to other domains.
 const NESTING_MAX: usize = 100;
-
-/// The bound constraints of the domains that a session has used, for one version of the catalog.
-#[derive(Default)]
-pub(crate) struct DomainCache(Mutex<CacheState>);
-
-#[derive(Default)]
-struct CacheState {
-    catalog: Option<Arc<Snapshot>>,
-    rules: HashMap<u32, Arc<Rules>>,
-    /// The checks that are running inside each other.
-    nesting: usize,
-}
-
-/// The constraints of a domain and of the domains below it.
-struct Rules {
-    ty: Arc<TypeDescriptor>,
-    /// The type below all domains.
-    base: ColumnType,
-    not_null: bool,
-    /// Names and conditions. Those of the lowest domain come first.
-    checks: Vec<(String, Expr)>,
-}
 
 /// Checks a value of the base type against a domain, and applies the modifier of the base type.
 pub(crate) fn value(session: &StatementSession, oid: u32, value: &Datum, explicit: bool) -> Result<Datum> {

@@ -4,7 +4,6 @@
 //! statement that may still read the span, the span is cleared, its ranges may be merged, and the record is deleted.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use base::encoding::{put_bytes, put_u64, take_bytes, take_u64};
@@ -218,7 +217,7 @@ async fn committed_by(node: &Node, key: &Key, record: &Record) -> txn::Result<u6
 }
 
 /// Clears all spans that are due. Returns the time until the next one is due, if there is one.
-pub async fn collect(node: &Arc<Node>, times: &mut CommitTimes) -> datum::Result<Option<Duration>> {
+pub(crate) async fn collect(node: &Node, times: &mut CommitTimes) -> datum::Result<Option<Duration>> {
     let (notes, ttl) = records(node).await?;
     let (now, commit_max) = (node.env.clock().wall(), nanos(node.config.commit_max));
     let mut next: Option<Duration> = None;
@@ -258,7 +257,6 @@ pub async fn collect(node: &Arc<Node>, times: &mut CommitTimes) -> datum::Result
             .await
             .map_err(|error| from_txn(&error))?;
     }
-    crate::regions::release_former_places(node).await?;
     Ok(next)
 }
 

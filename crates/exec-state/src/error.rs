@@ -1,11 +1,11 @@
 //! Maps errors of lower layers to SQL errors. Those of a transaction get their SQLSTATE in [`txn::sql_error`].
 
-use datum::Error;
 use datum::error::sqlstate as code;
-use proto::KvError;
+use datum::{Error, Result};
+use proto::{KvError, LockOptions, LockWait};
+use txn::sql_error::NOT_OBTAINED;
 
 pub use catalog::corrupt;
-use txn::sql_error::NOT_OBTAINED;
 pub use txn::sql_error::{from_commit, from_txn, out_of_memory};
 
 /// The error 42501.
@@ -59,4 +59,12 @@ pub fn is_retryable(error: &Error) -> bool {
 /// The conflict or the deadlock that has caused an error. A retry first waits for the other transaction.
 pub fn conflict_of(error: &Error) -> Option<&txn::Error> {
     error.cause_as::<txn::Error>().filter(|cause| cause.is_retryable() && is_retryable(error))
+}
+
+/// The result of an operation with locks. A failed wait is a lock timeout.
+pub(crate) fn after_wait<T>(result: txn::Result<T>, lock: Option<LockOptions>) -> Result<T> {
+    match (result, lock.map(|lock| lock.wait)) {
+        (Err(txn::Error::Locked { .. }), Some(LockWait::Wait(_))) => Err(lock_timeout()),
+        (result, _) => Ok(result?),
+    }
 }

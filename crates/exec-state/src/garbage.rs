@@ -32,7 +32,7 @@ impl Node {
                 let rows = match catalog::zone::COLLECTS_GARBAGE.get() {
                     true if !rest.is_zero() => Ok(Some(rest)),
                     true => {
-                        let next = dropped_data::collect(&self, &mut times).await;
+                        let next = collect_dropped_data(&self, &mut times).await;
                         rests_until =
                             Instant::now() + REST_PER_RECORD.mul_f64(times.count() as f64).min(REST_MAX);
                         next
@@ -62,4 +62,15 @@ impl Node {
             }
         })
     }
+}
+
+/// Clears the spans that are due, and releases the places that have become empty. Returns the time until the next span is
+/// due, if there is one.
+pub async fn collect_dropped_data(
+    node: &Arc<Node>,
+    times: &mut dropped_data::CommitTimes,
+) -> datum::Result<Option<Duration>> {
+    let next = dropped_data::collect(node, times).await?;
+    crate::regions::release_former_places(node).await?;
+    Ok(next)
 }

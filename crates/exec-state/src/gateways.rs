@@ -9,14 +9,13 @@ use proto::{BoxFuture, SessionSignal, SessionStatus};
 use system_views::{CopyStatus, IndexBuild};
 use txn::Coordinator;
 
-use crate::blocking::BusySession;
-use crate::counters::{CounterFilter, NodeCounters};
+use crate::blocking::{BusySession, NodeLocks};
 use crate::jobs::Job;
-use crate::locks::NodeLocks;
 use crate::notify::{CommitGuard, Outgoing};
 use crate::plan_pins::OutlineAnswer;
 use crate::running_ids::{IdReport, IdStatus};
 use crate::statement_stats::{StatementKey, StatementReport};
+use crate::totals::{CounterFilter, NodeCounters};
 
 /// The number of low bits in a session's process id that count the sessions of a node. The higher bits contain the
 /// node id; the sign bit is 0.

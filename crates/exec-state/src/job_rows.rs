@@ -5,6 +5,7 @@
 
 use ::jobs::{JobStatus, ScheduleStatus};
 use base::Timestamp;
+use base::thresholds::{self, Unit};
 use catalog::system_tables::statistics::HOLDFAST_SCHEDULES;
 use datum::Type::{Bytea, Float8, Int8, Numeric, Text, TimestampTz};
 use datum::{Datum, Error, Type};
@@ -18,6 +19,9 @@ use crate::time::{to_numeric, to_postgres};
 
 pub type Row = Vec<Datum>;
 type Columns = &'static [(&'static str, Type)];
+
+/// The kind of the schedules and jobs of row TTL, as SHOW JOBS names it.
+pub const ROW_TTL_KIND: &str = "ROW LEVEL TTL";
 
 const DETACHED: Columns = &[("job_id", Int8)];
 const FINISHED: Columns = &[
@@ -131,7 +135,7 @@ pub fn fields(command: &JobCommand) -> Option<Vec<Field>> {
         C::ShowConnections => CONNECTION,
         C::ShowClusterSettings => CLUSTER_SETTING,
         C::ShowClusterSetting(name) => {
-            return Some(vec![Field::computed(name, crate::cluster_settings::column_type(name).into())]);
+            return Some(vec![Field::computed(name, setting_type(name).into())]);
         }
         C::SetClusterSetting(_)
         | C::ControlJob(_)
@@ -291,4 +295,13 @@ pub fn event(event: &HistoryEvent) -> Row {
 
 pub fn connection(connection: &Connection) -> Row {
     vec![Datum::text(&connection.name), Datum::text(&connection.url), Datum::text(connection.kind)]
+}
+
+/// The type of the column of SHOW CLUSTER SETTING.
+fn setting_type(name: &str) -> Type {
+    match thresholds::find(name).map(|entry| entry.unit) {
+        Some(Unit::Switch) => Type::Bool,
+        Some(Unit::Count) => Type::Int8,
+        Some(Unit::Bytes | Unit::Time) | None => Type::Text,
+    }
 }

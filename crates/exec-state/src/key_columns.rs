@@ -7,7 +7,7 @@ use base::Key;
 use catalog::{IndexDescriptor, IndexKey, IndexKeyKind, Snapshot, TableDescriptor};
 use datum::Datum;
 
-use crate::locks::storage_of;
+use crate::table_key::storage_of;
 
 /// Whether the keys of this index are key columns.
 pub fn is_key_index(index: &IndexDescriptor) -> bool {

@@ -20,7 +20,7 @@ use std::sync::atomic::Ordering;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use datum::{Error, Result};
-use proto::{LockOptions, LockPurpose, LockWait, ScanRows};
+use proto::{LockOptions, LockPurpose, ScanRows};
 use txn::{OwnWrites, Read, RestartPoint, Savepoint, ScanOptions, ScanStream};
 
 pub(crate) use self::postponed::Postponed;
@@ -30,7 +30,7 @@ pub use self::row_locks::{LockOutcome, LockTrial, Locking, RowLocks};
 pub use self::snapshot::{SharedSnapshot, SnapshotNotes};
 pub use self::span_scan::SpanScan;
 pub use self::watched::{WatchedQueries, WatchedQuery};
-use crate::error::{conflict_of, lock_timeout};
+use crate::error::{after_wait, conflict_of};
 use crate::hot_rows::ReadKeys;
 use crate::state::Tx;
 
@@ -72,14 +72,6 @@ pub struct Writes {
     moved_rows: usize,
     /// See [`Tx::watch_own_moves`].
     has_cursor: bool,
-}
-
-/// The result of an operation with locks. A failed wait is a lock timeout.
-pub(crate) fn after_wait<T>(result: txn::Result<T>, lock: Option<LockOptions>) -> Result<T> {
-    match (result, lock.map(|lock| lock.wait)) {
-        (Err(txn::Error::Locked { .. }), Some(LockWait::Wait(_))) => Err(lock_timeout()),
-        (result, _) => Ok(result?),
-    }
 }
 
 impl Tx {

@@ -3,56 +3,22 @@
 //! A gateway knows the table locks, advisory locks and transactions of its sessions. A leaseholder knows the row
 //! locks of transactions. They report at slightly different times.
 
-use std::sync::Arc;
-
-use advisory_locks::{Announcement, Peers, Usage};
+use base::TxnId;
 use base::map::HashMap;
-use base::{Key, TxnId};
-use catalog::{DescriptorId, KeyOwner, Snapshot, TableDescriptor};
-use proto::{BoxFuture, LockStrength, RowLockStatus};
-use serde::{Deserialize, Serialize};
+use catalog::{DescriptorId, Snapshot, TableDescriptor};
+use proto::LockStrength;
 use system_views::{Lock, LockTarget};
 
-use crate::blocking::BusySession;
+use crate::blocking::{BusySession, NodeLocks};
 use crate::gateways::Gathered;
 use crate::node::Node;
 use crate::state::SessionShared;
-
-/// What pg_locks shows of some nodes besides their sessions.
-#[derive(Default, Serialize, Deserialize)]
-pub struct NodeLocks {
-    /// The row locks in the ranges that they lead.
-    pub rows: Vec<RowLockStatus>,
-    /// The process id of each session that waits for an advisory lock, and when it began to wait.
-    pub advisory_waits: Vec<(i32, i64)>,
-    /// The table locks of their sessions.
-    pub tables: Vec<table_locks::LockStatus>,
-}
+use crate::table_key::storage_of;
 
 impl Node {
     /// See [`NodeLocks::advisory_waits`].
     pub fn advisory_waits_here(&self) -> Vec<(i32, i64)> {
         self.advisory.all().into_iter().filter_map(|lock| Some((lock.pid, lock.waits_since?))).collect()
-    }
-
-    /// Whether this node has a lease for advisory locks.
-    pub fn has_advisory_lease(&self) -> bool {
-        self.advisory.check_lease()
-    }
-
-    /// Frees the advisory locks of lost nodes. Drop the future when this node stops.
-    pub fn free_lost_advisory_locks(&self, peers: Arc<dyn Peers>) -> BoxFuture<'static, ()> {
-        Box::pin(self.advisory.clone().watch_peers(peers))
-    }
-
-    /// After its sessions have ended: waits until other nodes can take their advisory locks.
-    pub fn advisory_locks_freed(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.advisory.claims_dropped())
-    }
-
-    /// Notes which sessions of another node wait for an advisory lock, so that they get their turn.
-    pub fn hear_advisory_requests(&self, announcement: Announcement) -> Usage {
-        self.advisory.hear(announcement)
     }
 
     pub(crate) async fn busy_sessions(&self) -> Gathered<Vec<BusySession>> {
@@ -138,11 +104,6 @@ fn relation_lock(lock: &table_locks::LockStatus) -> Lock {
         granted: lock.waits_since.is_none(),
         waits_since: lock.waits_since.map(crate::time::to_postgres),
     }
-}
-
-/// The storage that a key of a row or of an index entry lies in.
-pub fn storage_of(key: &Key) -> Option<u32> {
-    KeyOwner::of(key.as_bytes()).map(|owner| owner.storage)
 }
 
 /// The mode that PostgreSQL shows for the lock on a tuple.

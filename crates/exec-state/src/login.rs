@@ -5,31 +5,18 @@
 use std::sync::Arc;
 
 use catalog::access::{Privileges, Rights};
-use catalog::{AUDIT_LOG, Compatibility, DatabaseDescriptor, DescriptorId, RoleDescriptor, Snapshot, system};
+use catalog::{Compatibility, DatabaseDescriptor, DescriptorId, RoleDescriptor, Snapshot, system};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use proto::BoxFuture;
 use security::scram::Verifier;
 
-use crate::api::Startup;
-use crate::audit::{Class, Classes, Event, Record};
+use crate::api::{LoginCatalog, Startup};
 use crate::error::denied;
 use crate::limits::LimitKind;
 use crate::node::Node;
 use crate::settings::{Identity, Settings, was_for_anyone};
 use crate::state::identity::{check_setting, role_to_set};
-
-/// The catalog that a client was authenticated with. The password and the session must belong to one role, even if
-/// the name passes to another role meanwhile.
-#[derive(Clone)]
-pub struct LoginCatalog(Arc<Snapshot>);
-
-impl std::fmt::Debug for LoginCatalog {
-    /// A catalog contains verifiers, which must not get into a log.
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "catalog {}", self.0.version)
-    }
-}
 
 /// What a client must prove.
 pub struct Credentials {
@@ -72,7 +59,7 @@ impl ConnectionLimits {
     }
 }
 
-fn database_name(startup: &Startup) -> &str {
+pub(crate) fn database_name(startup: &Startup) -> &str {
     if startup.database.is_empty() { &startup.user } else { &startup.database }
 }
 
@@ -235,55 +222,5 @@ impl Node {
             let of_database = sessions.iter().filter(|session| session.database == database.0).count();
             limits.check(startup, of_role, of_database)
         })
-    }
-
-    /// The gateway has refused a client.
-    pub fn login_refused<'a>(&'a self, startup: &'a Startup, error: &'a Error) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            self.note_login(startup, Err(error));
-        })
-    }
-
-    /// Counts and audits a login. `outcome`: the process id of its session, or 0 if it has none.
-    pub fn note_login(&self, startup: &Startup, outcome: std::result::Result<i32, &Error>) {
-        let (user, database, peer) = (&startup.user, database_name(startup), &startup.peer);
-        match outcome {
-            Ok(_) => self.counters.logins_accepted.inc(),
-            Err(error) => {
-                self.counters.logins_refused.inc();
-                if self.config.secure {
-                    tracing::warn!(?user, ?database, peer, sqlstate = error.code(), "a login was refused");
-                }
-            }
-        }
-        // Only stored settings count: a client that is refused must not choose whether it is audited.
-        let catalog = self.catalog.latest();
-        let none = DescriptorId(0);
-        let ids =
-            (catalog.database(database).map_or(none, |d| d.id), catalog.role(user).map_or(none, |r| r.id));
-        let stored = catalog.default_settings(ids.0, ids.1);
-        let list =
-            stored.iter().flat_map(|d| &d.values).rfind(|(name, _)| name.eq_ignore_ascii_case(AUDIT_LOG));
-        if list.and_then(|(_, list)| Classes::parse(list)).is_some_and(|classes| classes.has(Class::Login)) {
-            let application = startup.settings.iter().rfind(|(name, _)| name == "application_name");
-            let application = application.map_or("", |(_, value)| value);
-            let failure = outcome.err().map(Error::code);
-            let event = Event {
-                class: Class::Login,
-                command: "LOGIN",
-                statement: None,
-                objects: Vec::new(),
-                failure,
-            };
-            self.audit(&Record {
-                session: outcome.ok().filter(|pid| *pid != 0),
-                user,
-                role: user,
-                database,
-                peer,
-                application,
-                event,
-            });
-        }
     }
 }

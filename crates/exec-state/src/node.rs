@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use advisory_locks::Manager;
+use advisory_locks::{Announcement, Manager, Peers, Usage};
 use base::env::Env;
 use base::map::HashMap;
 use base::memory::Account;
@@ -23,13 +23,14 @@ use crate::gateways::Gateways;
 use crate::hot_rows::HotRows;
 use crate::jobs::Jobs;
 use crate::layout_cache::LayoutCache;
+use crate::node_metrics::SessionMetrics;
 use crate::notify::Channels;
 use crate::replay_metrics::ReplayCounters;
 use crate::rmw_prediction::RmwPrediction;
 use crate::sequence::Sequences;
-use crate::services::Services;
-use crate::session_metrics::SessionMetrics;
+use crate::service_set::Services;
 use crate::state::SessionShared;
+use crate::state::spill_file::TempFiles;
 use crate::statement_stats::StatementStats;
 use crate::stored_catalog::StoredCatalog;
 use crate::table_locks::StoredBarriers;
@@ -134,6 +135,8 @@ pub struct Node {
     pub config: NodeConfig,
     /// Says which formats all nodes understand.
     pub version: ClusterVersion,
+    /// Where statements keep what does not fit in memory.
+    pub temp_files: TempFiles,
     /// When the node was started: microseconds since 2000-01-01 UTC.
     pub started: i64,
     /// Its part of the cluster's graph of waits.
@@ -165,10 +168,11 @@ pub struct Node {
     pub counters: Counters,
     pub statement_stats: StatementStats,
     /// The counters of tables, indexes and databases.
-    pub(crate) totals: crate::counters::NodeTotals,
+    pub(crate) totals: crate::totals::NodeTotals,
     pub(crate) jobs: Arc<Mutex<Jobs>>,
-    pub(crate) copies: crate::copy_progress::Copies,
-    pub(crate) incidents: crate::incidents::Incidents,
+    /// Its COPY statements. The next one to begin removes those that have ended.
+    pub(crate) copies: Mutex<Vec<Weak<Mutex<system_views::CopyStatus>>>>,
+    pub(crate) incidents: crate::incidents::budget::Incidents,
     pub contention: Contention,
     pub digest_key: DigestKey,
     /// Seals the handles of unknown commits.
@@ -177,7 +181,7 @@ pub struct Node {
     pub garbage: tokio::sync::Notify,
     /// Wakes [`Node::store_choices_in_background`].
     pub(crate) older_definitions: tokio::sync::Notify,
-    pub(crate) analyses: crate::auto_analyze::Analyses,
+    pub(crate) analyses: crate::analyses::Analyses,
     /// When [`Node::follow_catalog`] reads the catalog again, by the monotonic clock.
     pub(crate) catalog_due: Mutex<Duration>,
     /// See [`Node::set_sole_gateway`].
@@ -199,7 +203,7 @@ pub struct DigestKey(pub u128);
 /// Metrics of sessions.
 pub struct Counters {
     pub replays: ReplayCounters,
-    pub(crate) loads: crate::private_load::LoadCounters,
+    pub(crate) loads: crate::node_metrics::LoadCounters,
     pub statement_metrics: StatementMetrics,
     pub(crate) sessions: Gauge,
     pub(crate) session_metrics: SessionMetrics,
@@ -271,7 +275,7 @@ impl Node {
             ),
             seconds: registry.histogram("sql_statement_seconds", &[], "Duration of statements."),
             replays: ReplayCounters::new(registry),
-            loads: crate::private_load::LoadCounters::new(registry),
+            loads: crate::node_metrics::LoadCounters::new(registry),
             statement_metrics: StatementMetrics::new(registry),
         };
         let digest_key = DigestKey(parts.env.secret_rng().next_u128());
@@ -295,6 +299,11 @@ impl Node {
         let durable_jobs = ::jobs::Jobs::new(parts.coordinator.clone(), parts.env.clone(), registry);
         let node = Arc::new(Node {
             durable_jobs,
+            temp_files: TempFiles {
+                env: parts.env.clone(),
+                dir: parts.config.temp_dir.clone(),
+                room: parts.coordinator.settings().temp_room.clone(),
+            },
             shares: admission::Shares::new(
                 parts.coordinator.settings().admission.clone(),
                 parts.env.cpu().clone(),
@@ -504,5 +513,35 @@ impl Node {
             }
         };
         ((next << NODE_BITS | node) & (u64::MAX >> 1)) as i64
+    }
+
+    /// The time since a moment of [`Node::now`].
+    pub fn time_since(&self, moment: i64) -> Duration {
+        Duration::from_micros(u64::try_from(self.now().saturating_sub(moment)).unwrap_or(0))
+    }
+
+    /// Keeps the counts of a session that ends.
+    pub fn keep_counts(&self, session: &SessionShared) {
+        self.totals.totals.lock().collect(session, self.now());
+    }
+
+    /// Whether this node has a lease for advisory locks.
+    pub fn has_advisory_lease(&self) -> bool {
+        self.advisory.check_lease()
+    }
+
+    /// Frees the advisory locks of lost nodes. Drop the future when this node stops.
+    pub fn free_lost_advisory_locks(&self, peers: Arc<dyn Peers>) -> BoxFuture<'static, ()> {
+        Box::pin(self.advisory.clone().watch_peers(peers))
+    }
+
+    /// After its sessions have ended: waits until other nodes can take their advisory locks.
+    pub fn advisory_locks_freed(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.advisory.claims_dropped())
+    }
+
+    /// Notes which sessions of another node wait for an advisory lock, so that they get their turn.
+    pub fn hear_advisory_requests(&self, announcement: Announcement) -> Usage {
+        self.advisory.hear(announcement)
     }
 }

@@ -1,19 +1,18 @@
-//! The catalog for work outside of a session's transaction: logins, SET, and the jobs of the node.
+//! The catalog and the system keys for work outside of a session's transaction: logins, SET, and the jobs of the node.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::Timestamp;
+use base::{Key, Timestamp};
 use catalog::Snapshot;
 use datum::Result;
 use datum::error::sqlstate;
 use proto::BoxFuture;
-use txn::TxnOptions;
+use txn::{Transaction, TxnOptions};
 
 use crate::error::from_txn;
 use crate::node::Node;
-use crate::state::Tx;
-use crate::state::transaction;
+use crate::stored_catalog;
 
 /// A read of the past may use privileges that are this old.
 const PRIVILEGES_AGE_MAX: Duration = Duration::from_secs(1);
@@ -23,20 +22,12 @@ const CATALOG_WAIT_MAX: Duration = Duration::from_millis(500);
 const CATALOG_PAUSE: Duration = Duration::from_secs(10);
 
 impl Node {
-    /// A transaction whose snapshot never moves, and its catalog.
-    pub fn read_now(&self) -> BoxFuture<'_, Result<(Tx, Arc<Snapshot>)>> {
+    /// A transaction on keys whose snapshot never moves, and its catalog.
+    pub(crate) fn read_keys_now(&self) -> BoxFuture<'_, Result<(Transaction, Arc<Snapshot>)>> {
         Box::pin(async move {
             let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
-            self.read_at(now).await
-        })
-    }
-
-    /// The same at a timestamp that this node's clock has passed.
-    pub fn read_at(&self, read_ts: base::Timestamp) -> BoxFuture<'_, Result<(Tx, Arc<Snapshot>)>> {
-        Box::pin(async move {
-            let options = TxnOptions { read_at: Some(read_ts), ..TxnOptions::default() };
-            let (txn, catalog) = transaction::begin_exactly(&self.catalog, options).await?;
-            Ok((Tx::detached_from(txn, catalog.clone(), &self.catalog), catalog))
+            let options = TxnOptions { read_at: Some(now), ..TxnOptions::default() };
+            stored_catalog::begin_exactly(&self.catalog, options).await
         })
     }
 
@@ -46,12 +37,12 @@ impl Node {
     /// 72000 if its versions have been removed.
     pub fn catalog_at(&self, at: Timestamp) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
         let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
-        Box::pin(async move { Ok(transaction::begin_exactly(&self.catalog, options).await?.1) })
+        Box::pin(async move { Ok(stored_catalog::begin_exactly(&self.catalog, options).await?.1) })
     }
 
     /// The catalog now. As for a session, this takes a read lease, so the next call needs no message.
     async fn load_catalog(&self) -> Result<Arc<Snapshot>> {
-        Ok(transaction::begin(&self.catalog, TxnOptions::default()).await?.1)
+        Ok(stored_catalog::begin(&self.catalog, TxnOptions::default()).await?.1)
     }
 
     /// The catalog now. Without a quorum the past can still be read, so then it is the last known one.
@@ -92,7 +83,28 @@ impl Node {
                 return Ok(known);
             }
             let options = TxnOptions { read_only: true, ..TxnOptions::default() };
-            Ok(transaction::begin_exactly(&self.catalog, options).await?.1)
+            Ok(stored_catalog::begin_exactly(&self.catalog, options).await?.1)
         })
+    }
+
+    /// Writes and deletes system keys in one transaction.
+    pub fn write(&self, writes: Vec<(Key, Option<Vec<u8>>)>) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let done = self.coordinator.run(TxnOptions::default(), |tx| {
+                let writes = writes.clone();
+                Box::pin(async move {
+                    writes.into_iter().try_for_each(|(key, value)| match value {
+                        Some(value) => tx.put(key, value.into()),
+                        None => tx.delete(key),
+                    })
+                })
+            });
+            done.await.map_err(|error| from_txn(&error))
+        })
+    }
+
+    /// An id for an object that has no descriptor.
+    pub fn next_oid(&self) -> BoxFuture<'_, Result<u32>> {
+        self.catalog.next_id()
     }
 }

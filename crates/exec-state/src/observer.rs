@@ -13,6 +13,7 @@ use datum::Result;
 use proto::BoxFuture;
 
 use crate::api::Startup;
+use crate::job_rows::ROW_TTL_KIND;
 use crate::login::Credentials;
 use crate::node::Node;
 use crate::statement_stats::StatementKey;
@@ -108,7 +109,7 @@ pub(crate) fn hide_values(job: &mut ::jobs::JobStatus, rights: &Rights, catalog:
         job.activity = Some(format!("{state} after an error: {instead}"));
         job.obstacle = None;
     }
-    if job.kind == crate::row_ttl::KIND {
+    if job.kind == ROW_TTL_KIND {
         for warning in &mut job.warnings {
             *warning = datum::Error::new(datum::error::sqlstate::WARNING, instead.clone());
         }

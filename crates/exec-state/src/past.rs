@@ -8,6 +8,8 @@ use proto::BoxFuture;
 
 use crate::gateways::Gathered;
 use crate::node::Node;
+use crate::state::SessionShared;
+use crate::telemetry::shorten;
 
 impl Node {
     /// Gives the node a history. Call it before the first session is opened; a second call changes nothing.
@@ -83,6 +85,19 @@ fn merge(answers: Gathered<Vec<(NodeId, Excerpt)>>, limit: usize) -> Gathered<Ve
     found.drain(..surplus);
     found.shrink_to_fit();
     Gathered { found, missing }
+}
+
+impl SessionShared {
+    /// Who it is, for the history.
+    pub fn client(&self) -> Client {
+        Client {
+            pid: self.pid,
+            role: self.login.session.id.0,
+            user: self.login.session.name.clone(),
+            database: self.database_name.clone(),
+            application: shorten(self.change_settings(|it| it.get("application_name")).unwrap_or_default()),
+        }
+    }
 }
 
 #[cfg(test)]

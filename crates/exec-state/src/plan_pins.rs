@@ -18,9 +18,11 @@ use sql::plan::{Pin, Pinning, Query};
 pub use system_views::PinStatus;
 use txn::TxnOptions;
 
-pub use self::changes::{OutlineAnswer, PinChange};
+pub use self::changes::OutlineAnswer;
+pub(crate) use self::changes::first_outline;
+use self::record::Record;
 pub use self::record::outline;
-use self::record::{Record, StoredPin};
+pub(crate) use self::record::{StoredPin, pin_of};
 use crate::error::from_repeatable;
 use crate::node::Node;
 use crate::state::SessionShared;
@@ -53,7 +55,7 @@ struct KnownPin {
 impl KnownPin {
     fn new(stored: StoredPin) -> KnownPin {
         KnownPin {
-            pin: record::pin_of(&stored.outline).map(Arc::new),
+            pin: pin_of(&stored.outline).map(Arc::new),
             stored,
             is_ignored: AtomicBool::new(false),
             difference: Mutex::default(),
@@ -71,7 +73,7 @@ impl KnownPin {
     }
 }
 
-fn missing(pin: &Pin, catalog: &Snapshot) -> Option<String> {
+pub(crate) fn missing(pin: &Pin, catalog: &Snapshot) -> Option<String> {
     pin.missing(&|id| catalog.table_by_id(id).cloned())
 }
 
@@ -135,7 +137,7 @@ impl Node {
 
     /// Why the plan with this outline is no longer possible: a table or an index is gone. It needs no quorum.
     pub fn plan_misfit(&self, outline: &[u8]) -> Option<String> {
-        missing(&record::pin_of(outline)?, &self.catalog.latest())
+        missing(&pin_of(outline)?, &self.catalog.latest())
     }
 
     /// The pins of all databases. It needs no quorum.

@@ -10,7 +10,6 @@ use proto::BoxFuture;
 pub use system_views::SlotView;
 
 use crate::state::SessionShared;
-pub use crate::state::snapshot::identifier as snapshot_identifier;
 
 /// The replication slots of the cluster. It checks the privileges itself. Each future may be dropped at any time.
 pub trait Publisher: Send + Sync {

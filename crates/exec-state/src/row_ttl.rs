@@ -9,11 +9,9 @@ use catalog::{Descriptor, DescriptorId, Snapshot, TableDescriptor};
 use proto::BoxFuture;
 use sql::deparse::{quote_identifier, quote_string};
 
+use crate::job_rows::ROW_TTL_KIND;
 use crate::node::Node;
 use crate::state::Tx;
-
-/// The kind of its schedules and jobs, as SHOW JOBS names it.
-pub const KIND: &str = "ROW LEVEL TTL";
 
 /// Before a commit with DDL, which has locked the catalog: writes the schedules of the objects that it has changed.
 /// Returns whether there were any.
@@ -57,7 +55,7 @@ fn schedule(table: &TableDescriptor, old: Option<&TableDescriptor>) -> datum::Re
     let is_paused = table.ttl.is_paused();
     Ok(OwnedSchedule {
         name: format!("row-level-ttl: {} [{}]", table.name, table.id.0),
-        kind: KIND,
+        kind: ROW_TTL_KIND,
         description: format!("ALTER TABLE {} SET ({})", quote_identifier(&table.name), options.join(", ")),
         user: table.owner.clone(),
         recurrence: Recurrence::parse(table.ttl.cron())?,

@@ -1,33 +1,16 @@
-//! [`Services`]: the crates above this one that statements call.
+//! How statements reach the [`Services`] of their node.
 
 use std::sync::{Arc, Weak};
 
-use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::Result;
 
 use crate::backups::Backups;
 use crate::changefeeds::Changefeeds;
 use crate::connections::ExternalConnections;
 use crate::node::Node;
 use crate::publisher::Publisher;
+use crate::service_set::{Services, unavailable};
 use crate::subscriptions::Subscriptions;
-
-/// The services that the sessions of a node use. A statement whose service is missing or has stopped fails with 57P03.
-///
-/// The references are weak, because each service holds the [`Node`].
-#[derive(Default)]
-pub struct Services {
-    /// Runs BACKUP and RESTORE.
-    pub backups: Option<Weak<dyn Backups>>,
-    /// Runs changefeeds.
-    pub changefeeds: Option<Weak<dyn Changefeeds>>,
-    /// Stores external connections.
-    pub connections: Option<Weak<dyn ExternalConnections>>,
-    /// Keeps replication slots.
-    pub publisher: Option<Weak<dyn Publisher>>,
-    /// Runs subscriptions.
-    pub subscriptions: Option<Weak<dyn Subscriptions>>,
-}
 
 impl Node {
     /// Gives the sessions their services. Only the first call counts.
@@ -58,12 +41,4 @@ impl Node {
     fn service<T: ?Sized>(&self, choose: fn(&Services) -> &Option<Weak<T>>) -> Option<Arc<T>> {
         choose(self.services.get()?).as_ref()?.upgrade()
     }
-}
-
-/// The error for a missing service. `things` is what the service provides, in the plural.
-pub(crate) fn unavailable(things: &str) -> Error {
-    Error::new(
-        sqlstate::CANNOT_CONNECT_NOW,
-        format!("{things} are not available while the node starts or stops"),
-    )
 }

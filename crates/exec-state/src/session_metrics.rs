@@ -4,39 +4,13 @@
 
 use std::time::Duration;
 
-use base::metrics::{Counter, Registry};
 use datum::Error;
 use datum::error::sqlstate;
-use parking_lot::Mutex;
 
 use crate::node::Node;
-use crate::state::SessionShared;
-
-/// The values of the label `cause`. The last three are the server's fault.
-const CAUSES: [&str; 6] = ["client", "conflict", "canceled", "resources", "unavailable", "internal"];
 
 /// Programs that keep one transaction open for all their work, by their application_name.
 const DUMP_PROGRAMS: [&str; 2] = ["pg_dump", "pg_restore"];
-
-/// What is counted between two readings of the metrics.
-pub(crate) struct SessionMetrics {
-    errors: [Counter; CAUSES.len()],
-    /// For how long the sessions that have ended have waited for locks.
-    ended_lock_wait: Mutex<Duration>,
-}
-
-impl SessionMetrics {
-    pub(crate) fn new(registry: &Registry) -> SessionMetrics {
-        let help = "Errors that were sent to clients after their login, by cause.";
-        let errors = |cause| registry.counter("sql_errors_shown_total", &[("cause", cause)], help);
-        SessionMetrics { errors: CAUSES.map(errors), ended_lock_wait: Mutex::default() }
-    }
-
-    /// Call it after the session has left the list of the node, or a reading could count it twice.
-    pub(crate) fn end_session(&self, session: &SessionShared) {
-        *self.ended_lock_wait.lock() += session.lock_wait_total();
-    }
-}
 
 impl Node {
     /// Counts an error that a client gets.

@@ -4,13 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::map::{HashMap, HashSet};
-use history::{Client, Record, SessionSample};
+use history::{Record, SessionSample};
 use proto::BoxFuture;
 
 use crate::incidents::survey::{FoundWait, LockNames, shown_query, xact_start};
 use crate::node::Node;
 use crate::state::SessionShared;
-use crate::telemetry::shorten;
 
 /// At most so many sessions are recorded at once.
 const SAMPLES_MAX: usize = 32;
@@ -127,18 +126,5 @@ impl Node {
             });
         }
         samples
-    }
-}
-
-impl SessionShared {
-    /// Who it is, for the history.
-    pub fn client(&self) -> Client {
-        Client {
-            pid: self.pid,
-            role: self.login.session.id.0,
-            user: self.login.session.name.clone(),
-            database: self.database_name.clone(),
-            application: shorten(self.change_settings(|it| it.get("application_name")).unwrap_or_default()),
-        }
     }
 }

@@ -22,8 +22,9 @@ use datum::{Error, FormatSettings, PlannerSettings, Result};
 use parking_lot::Mutex;
 use sql::statement::IsolationLevel;
 
-use crate::audit::Classes;
+use crate::audit_classes::Classes;
 use crate::time::{from_decimal, to_decimal};
+
 pub use identity::{Identity, Role};
 
 /// The valid values of a setting.
@@ -115,6 +116,9 @@ const fn r(name: &'static str, default: &'static str, kind: Kind, description: &
 
 /// The setting that says whether transactions run at the level that they ask for.
 pub const ISOLATION_LEVELS: &str = "isolation_levels";
+/// The setting that shows the session's token. [`Settings`] does not hold its value, so a
+/// commit keeps the plans, and a rollback keeps the value.
+pub const LAST_COMMIT: &str = "last_commit_timestamp";
 /// The setting that has a causality token.
 pub(crate) const READ_AFTER: &str = "read_after";
 const DEFAULT_ISOLATION: &str = "default_transaction_isolation";

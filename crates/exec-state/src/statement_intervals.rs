@@ -10,9 +10,8 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use history::{Record, StatementInterval};
+use history::StatementInterval;
 
-use crate::node::Node;
 use crate::statement_stats::{Sample, StatementKey};
 
 /// An interval has records for so many plans, those that took the most time. One more record sums up the others.
@@ -64,7 +63,7 @@ pub(crate) struct PlanCounts {
     lock_wait_nanos: AtomicU64,
 }
 
-fn nanos(time: Duration) -> u64 {
+pub(crate) fn nanos(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
@@ -232,20 +231,6 @@ fn sum_up(sum: &mut StatementInterval, other: &StatementInterval) {
     sum.round_trips += other.round_trips;
     sum.retries += other.retries;
     sum.lock_wait_us += other.lock_wait_us;
-}
-
-impl Node {
-    /// Records the calls that have ended since the last interval did, and returns these records.
-    pub fn close_statement_interval(&self, interval: Duration) -> Vec<StatementInterval> {
-        let (at, interval_us) = (self.now(), nanos(interval) / 1000);
-        let mut all = Vec::new();
-        for counts in self.statement_stats.close_interval() {
-            let record = StatementInterval { at, interval_us, ..counts };
-            self.record(Record::Statement(record.clone()));
-            all.push(record);
-        }
-        all
-    }
 }
 
 #[cfg(test)]

@@ -10,15 +10,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::time::Duration;
 
-use base::NodeId;
 use base::map::HashMap;
 use history::StatementInterval;
 use parking_lot::{Mutex, RwLock};
-use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use crate::gateways::Gathered;
-use crate::node::Node;
 use crate::statement_intervals::{Closed, PlanCounts, Taken, Work, add_plan, has_room, is_too_large};
 
 const SHARDS: usize = 40;
@@ -114,7 +110,7 @@ impl StatementRow {
         }
     }
 
-    fn add(&mut self, other: &StatementRow) {
+    pub(crate) fn add(&mut self, other: &StatementRow) {
         self.calls = self.calls.saturating_add(other.calls);
         self.rows = self.rows.saturating_add(other.rows);
         self.total_ms += other.total_ms;
@@ -368,6 +364,35 @@ impl StatementStats {
         let mixed = key.query_id ^ u64::from(key.role) << 8 ^ u64::from(key.database) << 32;
         &self.shards[(mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize % SHARDS]
     }
+
+    /// The statements that have succeeded.
+    pub(crate) fn report(&self) -> StatementReport {
+        let mut rows = Vec::new();
+        for shard in &self.shards {
+            let entries = shard.entries.read();
+            let shown = entries.iter().filter(|(_, entry)| entry.calls.load(Relaxed) > 0);
+            rows.extend(shown.map(|(key, entry)| entry.row(*key)));
+        }
+        StatementReport { rows, evictions: self.evictions.load(Relaxed), since: self.since.load(Relaxed) }
+    }
+
+    /// Forgets the statements that match a filter.
+    pub(crate) fn reset(&self, filter: StatementKey, now: i64) {
+        for shard in &self.shards {
+            let mut taken = Vec::new();
+            shard.entries.write().retain(|key, entry| {
+                if filter.matches(key) {
+                    entry.take_plans(*key, &mut taken);
+                }
+                !filter.matches(key)
+            });
+            self.closed.lock().add(taken);
+        }
+        if filter == StatementKey::default() {
+            self.evictions.store(0, Relaxed);
+            self.since.store(now, Relaxed);
+        }
+    }
 }
 
 /// Returns what the entries that leave have counted in the open interval.
@@ -386,73 +411,6 @@ fn evict(entries: &mut HashMap<StatementKey, Entry>) -> Vec<Taken> {
         }
     }
     taken
-}
-
-impl Node {
-    /// The statistics of the statements of this node's sessions.
-    pub fn statements_here(&self) -> StatementReport {
-        let stats = &self.statement_stats;
-        let mut rows = Vec::new();
-        for shard in &stats.shards {
-            let entries = shard.entries.read();
-            let shown = entries.iter().filter(|(_, entry)| entry.calls.load(Relaxed) > 0);
-            rows.extend(shown.map(|(key, entry)| entry.row(*key)));
-        }
-        StatementReport { rows, evictions: stats.evictions.load(Relaxed), since: stats.since.load(Relaxed) }
-    }
-
-    /// The sums of all nodes that answer, in the order of their keys.
-    pub fn statements(&self) -> BoxFuture<'_, Gathered<StatementReport>> {
-        Box::pin(async move {
-            let Gathered { found: others, missing } = match self.gateways.get() {
-                Some(gateways) => gateways.statements().await,
-                None => Gathered::default(),
-            };
-            let mut all = self.statements_here();
-            for other in others {
-                all.rows.extend(other.rows);
-                all.evictions = all.evictions.saturating_add(other.evictions);
-                all.since = all.since.max(other.since);
-            }
-            all.rows.sort_by_key(|row| row.key);
-            all.rows.dedup_by(|later, first| {
-                let is_same = later.key == first.key;
-                if is_same {
-                    first.add(later);
-                }
-                is_same
-            });
-            Gathered { found: all, missing }
-        })
-    }
-
-    /// Forgets the statements of this node that match a filter.
-    pub fn reset_statements_here(&self, filter: StatementKey) {
-        let stats = &self.statement_stats;
-        for shard in &stats.shards {
-            let mut taken = Vec::new();
-            shard.entries.write().retain(|key, entry| {
-                if filter.matches(key) {
-                    entry.take_plans(*key, &mut taken);
-                }
-                !filter.matches(key)
-            });
-            stats.closed.lock().add(taken);
-        }
-        if filter == StatementKey::default() {
-            stats.evictions.store(0, Relaxed);
-            stats.since.store(self.now(), Relaxed);
-        }
-    }
-
-    /// The same at all nodes. Returns those that have not answered.
-    pub(crate) async fn reset_statements(&self, filter: StatementKey) -> Vec<NodeId> {
-        self.reset_statements_here(filter);
-        match self.gateways.get() {
-            Some(gateways) => gateways.reset_statements(filter).await,
-            None => Vec::new(),
-        }
-    }
 }
 
 #[cfg(test)]

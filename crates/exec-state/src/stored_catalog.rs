@@ -32,7 +32,7 @@ use catalog::{DescriptorId, FIRST_USER_ID, Snapshot, TableStatistics, encoding, 
 use datum::{Error, Result};
 use parking_lot::Mutex;
 use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
-use txn::{Coordinator, LeasedKey, OwnWrites, Read, Transaction, TxnOptions};
+use txn::{Coordinator, FailureKind, LeasedKey, OwnWrites, Read, RetryPolicy, Transaction, TxnOptions};
 
 use crate::error::{corrupt, from_txn};
 use crate::planted::{self, Bug};
@@ -41,6 +41,8 @@ use crate::planted::{self, Bug};
 const CHANGES_KEPT: u64 = 16_384;
 /// How long a commit of DDL waits for other such commits, if no client can cancel it.
 pub const VERSION_WAIT_MAX: Duration = Duration::from_secs(10);
+/// How often a transaction is begun that meets a conflict before its first statement.
+const BEGIN_MAX: u32 = 10;
 /// The number of ids in a block.
 const ID_BLOCK: u32 = 64;
 
@@ -435,7 +437,8 @@ pub(crate) async fn lock_version_within(txn: &mut Transaction, wait: Duration) -
     let (version, start) = (version_keys(), tokio::time::Instant::now());
     loop {
         let error =
-            match crate::kv::after_wait(txn.get_for(&version, Read::LockingCheck(lock)).await, Some(lock)) {
+            match crate::error::after_wait(txn.get_for(&version, Read::LockingCheck(lock)).await, Some(lock))
+            {
                 Ok(mut found) if planted::on(Bug::VersionUsedTwice) => return read_version(found.pop()),
                 Ok(found) => return newest_version(&found),
                 Err(error) => error,
@@ -486,6 +489,45 @@ pub(crate) fn publish_at(
 /// The span that a transaction reads when it plans with a table.
 pub fn read_span(table: DescriptorId) -> Span {
     Span::point(keys::descriptor(table))
+}
+
+/// Begins a transaction, and loads the catalog as of its snapshot.
+pub async fn begin(stored: &StoredCatalog, options: TxnOptions) -> Result<(Transaction, Arc<Snapshot>)> {
+    begin_with(stored, options, false).await
+}
+
+/// The same with exactly the temporary tables of that time, which costs a request.
+pub(crate) async fn begin_exactly(
+    stored: &StoredCatalog,
+    options: TxnOptions,
+) -> Result<(Transaction, Arc<Snapshot>)> {
+    begin_with(stored, options, true).await
+}
+
+async fn begin_with(
+    stored: &StoredCatalog,
+    options: TxnOptions,
+    is_exact: bool,
+) -> Result<(Transaction, Arc<Snapshot>)> {
+    let is_present = options.read_at.or(options.stay_at).is_none();
+    let mut attempts = stored.coordinator().attempts(RetryPolicy::at_once(BEGIN_MAX));
+    loop {
+        let connections = stored.coordinator().connections();
+        let mut txn = stored.coordinator().wait_begin(options.clone()).await?;
+        txn.begin_statement()?;
+        let found = if is_exact { stored.exactly_at(&mut txn).await } else { stored.at(&mut txn).await };
+        let failure = match &found {
+            Err(error) => FailureKind::from(error),
+            // The other nodes may have given this one up, and then its snapshot may lie below a commit that has waited (G1).
+            Ok(_) if is_present && stored.coordinator().connections() != connections => {
+                FailureKind::Conflict(None)
+            }
+            Ok(_) => return Ok((txn, found?)),
+        };
+        if !attempts.retry_after(failure).await {
+            return Ok((txn, found?));
+        }
+    }
 }
 
 #[cfg(test)]

@@ -10,8 +10,7 @@ use sql::statement::SubscriptionChange;
 use txn::Transaction;
 
 use crate::api::Severity;
-use crate::node::Node;
-use crate::state::{SessionShared, StatementSession};
+use crate::state::SessionShared;
 
 /// The subscriptions of the cluster. Each future may be dropped at any time. A call that has used the caller's
 /// transaction is repeated if that is replayed.
@@ -66,26 +65,9 @@ pub struct Caller<'a> {
     pub database: DescriptorId,
 }
 
-impl<'a> Caller<'a> {
-    pub fn new(txn: &'a mut Transaction, statement: &StatementSession) -> Caller<'a> {
-        Caller {
-            txn,
-            catalog: statement.catalog.snapshot.clone(),
-            rights: statement.rights.clone(),
-            session: statement.shared.clone(),
-            database: statement.catalog.database,
-        }
-    }
-
+impl Caller<'_> {
     /// Tells the client something.
     pub fn notice(&self, severity: Severity, notice: Error) {
         self.session.notice(severity, notice);
-    }
-}
-
-impl Node {
-    /// An id for an object that has no descriptor.
-    pub fn next_oid(&self) -> BoxFuture<'_, Result<u32>> {
-        self.catalog.next_id()
     }
 }

@@ -166,3 +166,8 @@ pub fn can_be_referenced(catalog: &Snapshot, table: &TableDescriptor, columns: &
             && keys.iter().all(|id| columns.contains(id))
     })
 }
+
+/// The storage that a key of a row or of an index entry lies in.
+pub fn storage_of(key: &Key) -> Option<u32> {
+    KeyOwner::of(key.as_bytes()).map(|owner| owner.storage)
+}

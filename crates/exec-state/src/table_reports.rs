@@ -10,7 +10,6 @@ use proto::BoxFuture;
 use system_views::{Counter, CounterReport};
 
 use crate::node::Node;
-use crate::state::spans_of;
 use crate::time::to_postgres;
 
 /// The saved counters need a quorum, so a report does not wait long for them.
@@ -160,4 +159,13 @@ fn report(
             .map(|index| (index.name.clone(), bytes_of(index.oid)))
             .collect(),
     }
+}
+
+/// The keys of a table and of its secondary indexes. Its primary key has none of its own: it is the order of the rows.
+pub(crate) fn spans_of(table: &TableDescriptor) -> impl Iterator<Item = (DescriptorId, Span)> {
+    let is_stored = table.kind == RelationKind::Table && !table.is_partitioned();
+    table.indexes.iter().enumerate().filter(move |_| is_stored).flat_map(move |(at, index)| {
+        let id = if at == 0 { table.id } else { index.oid };
+        table.index_spans(index.id).iter().map(move |span| (id, span))
+    })
 }

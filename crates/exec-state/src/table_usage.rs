@@ -6,8 +6,8 @@
 use base::{Key, Span};
 use catalog::{DescriptorId, KeyOwner};
 
-use crate::locks::storage_of;
 use crate::state::SessionShared;
+use crate::table_key::storage_of;
 use crate::table_locks::Mode;
 
 /// The counts of the current statement.

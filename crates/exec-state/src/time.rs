@@ -1,4 +1,4 @@
-//! Converts timestamps of the clock to those of PostgreSQL: microseconds since 2000-01-01 UTC.
+//! Converts timestamps of the clock to those of PostgreSQL: microseconds since 2000-01-01 UTC. Also their forms as text.
 
 use base::Timestamp;
 use datum::Datum;
@@ -40,4 +40,16 @@ pub fn from_decimal(text: &str) -> Option<Timestamp> {
         return None;
     }
     Some(Timestamp::new(wall.parse().ok()?, format!("{logical:0<10}").parse().ok()?))
+}
+
+/// What SET TRANSACTION SNAPSHOT takes for a timestamp.
+pub fn snapshot_identifier(at: Timestamp) -> String {
+    format!("{:016X}-{:08X}-1", at.wall, at.logical)
+}
+
+/// The timestamp of an exported snapshot, if this is the identifier of one.
+pub fn parse_snapshot_identifier(name: &str) -> Option<Timestamp> {
+    let (wall, logical) = name.strip_suffix("-1")?.split_once('-')?;
+    let at = Timestamp::new(u64::from_str_radix(wall, 16).ok()?, u32::from_str_radix(logical, 16).ok()?);
+    (snapshot_identifier(at) == name).then_some(at)
 }

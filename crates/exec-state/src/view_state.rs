@@ -12,11 +12,12 @@ use system_views::{
     StatementStatistics, StoredJob, Topic,
 };
 
-use crate::jobs::{Job, ListedJob};
+use crate::job_list::ListedJob;
+use crate::job_rows;
+use crate::jobs::Job;
 use crate::settings::{Definition, Kind, Settings, definitions};
 use crate::state::{Measurement, StatementSession};
 use crate::statement_stats::StatementRow;
-use crate::{counters, job_rows};
 
 impl SessionState for StatementSession {
     fn settings(&self) -> Vec<Setting> {
@@ -85,7 +86,7 @@ pub fn gather<'a>(
                 let ids = report.sessions.iter().filter_map(|it| Some((it.pid, query_id(&it.query)?)));
                 report.query_ids = ids.collect();
             }
-            Topic::Limits => report.limits = crate::limits::rows(session).await?,
+            Topic::Limits => report.limits = crate::limit_checks::view::rows(session).await?,
             Topic::Locks => {
                 session.measure(Measurement::Locks).await?;
                 report.locks = session.measurements(|known| known.locks.clone());
@@ -118,7 +119,8 @@ pub fn gather<'a>(
                 }
             }
             Topic::DatabaseCounters | Topic::RelationCounters => {
-                let scope = if topic == Topic::DatabaseCounters { counters::DATABASES } else { database.0 };
+                let scope =
+                    if topic == Topic::DatabaseCounters { crate::totals::DATABASES } else { database.0 };
                 session.measure(Measurement::Counters(scope)).await?;
                 report.counters =
                     session.measurements(|known| known.counters.get(&scope).cloned().unwrap_or_default());

@@ -111,8 +111,11 @@ impl BuildWorker {
         base::sometimes!("a job went on with the statement of a session that was gone");
         tracing::info!(job = job.id().0, "a schema change goes on without its session");
         let catalog = node.newest_catalog().await?;
-        let mut session =
-            Session::heir(node, &catalog, OwnedJob::new(node, job.id(), details.clone(), true))?;
+        let mut session = Session::heir(
+            node,
+            &catalog,
+            OwnedJob::new(&node.env, &node.durable_jobs, job.id(), details.clone(), true),
+        )?;
         match session.simple(&details.origin.statement, &mut NullSink).await {
             Err(error) if error.code() == sqlstate::ADMIN_SHUTDOWN && node.is_draining() => {
                 Err(Error::Interrupted(error))

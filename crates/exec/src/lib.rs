@@ -53,12 +53,14 @@ pub use exec_state::limits::LimitUsage;
 pub use exec_state::past_visibility;
 pub use exec_state::plan_pins;
 pub use exec_state::table_reports;
+pub use exec_state::time::snapshot_identifier;
 pub use exec_state::{
     CancelHandle, ClientGone, Completion, Credentials, Field, Format, Gateways, Gathered, KeyNames,
     LoginCatalog, Node, NodeConfig, NodeParts, Observer, QUERY_BYTES_MAX, Rows, Services, Severity, Sink,
-    Startup, TxnStatus, api, audit, backups, blocking, cancel, connections, counters, from_postgres, jobs,
-    locks, may_be_at, notify, past, planted, process_id, publisher, restore_options, row_ttl, running_ids,
-    sequence, settings, state, statement_stats, subscriptions, telemetry, to_postgres, unasked_conflicts,
+    Startup, TxnStatus, api, audit, backups, blocking, cancel, connections, counters, from_postgres,
+    job_list, job_rows, jobs, may_be_at, notify, past, planted, process_id, publisher, restore_options,
+    running_ids, sequence, settings, state, statement_stats, subscriptions, telemetry, to_postgres, totals,
+    unasked_conflicts,
 };
 pub use session::{OwnerSession, ReplicaSession, ReplicaTable, Session};
 pub use system_views::IndexBuild;

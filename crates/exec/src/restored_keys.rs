@@ -11,7 +11,7 @@ use datum::{Error, Result};
 use exec_state::api::Startup;
 use exec_state::error::is_retryable;
 use exec_state::node::Node;
-use exec_state::state::transaction;
+use exec_state::stored_catalog;
 use proto::BoxFuture;
 use restore::Plan;
 use sql_eval::deparse::quote_name;
@@ -41,7 +41,7 @@ pub fn validate<'a>(
         if warnings.iter().all(|warning| warning.fields().constraint.is_none()) {
             return Ok(warnings);
         }
-        let (_, catalog) = transaction::begin(&node.catalog, TxnOptions::default()).await?;
+        let (_, catalog) = stored_catalog::begin(&node.catalog, TxnOptions::default()).await?;
         let mut remaining = Vec::new();
         for warning in warnings {
             let keys = keys_of(&catalog, plan, &warning);

@@ -21,7 +21,7 @@ pub fn keep_history(node: &Node) {
 pub fn collect_garbage(node: &Arc<Node>) -> BoxFuture<'_, Result<()>> {
     Box::pin(async move {
         exec_state::temporary::collect(node).await?;
-        exec_state::dropped_data::collect(node, &mut Default::default()).await.map(|_| ())
+        exec_state::garbage::collect_dropped_data(node, &mut Default::default()).await.map(|_| ())
     })
 }
 

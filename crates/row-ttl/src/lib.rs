@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use base::Timestamp;
 use catalog::Snapshot;
-use exec::row_ttl::KIND;
+use exec::job_rows::ROW_TTL_KIND;
 use jobs::Kinds;
 
 use crate::metrics::Metrics;
@@ -45,8 +45,8 @@ impl Service {
 
     /// Adds its kind of job and of schedule.
     pub fn add_kinds(self: &Arc<Self>, kinds: &mut Kinds) {
-        kinds.workers.push((KIND, Arc::new(job::TtlWorker(self.clone()))));
-        kinds.planners.push((KIND, Arc::new(schedule::TtlPlanner)));
+        kinds.workers.push((ROW_TTL_KIND, Arc::new(job::TtlWorker(self.clone()))));
+        kinds.planners.push((ROW_TTL_KIND, Arc::new(schedule::TtlPlanner)));
     }
 
     /// A timestamp to read at.

@@ -1,7 +1,7 @@
 //! The metrics of row TTL.
 
 use base::metrics::{Counter, FloatGauge, Gauge, Registry};
-use exec::row_ttl::KIND;
+use exec::job_rows::ROW_TTL_KIND;
 use jobs::Schedule;
 
 use crate::Service;
@@ -53,7 +53,7 @@ impl Service {
     /// The schedules of row TTL as this node has last seen them.
     pub(crate) fn schedules(&self) -> Vec<(Schedule, State)> {
         let known = self.node.durable_jobs.known_schedules().into_iter();
-        let own = known.filter(|schedule| schedule.kind() == KIND);
+        let own = known.filter(|schedule| schedule.kind() == ROW_TTL_KIND);
         own.filter_map(|schedule| State::of(&schedule).ok().map(|state| (schedule, state))).collect()
     }
 }

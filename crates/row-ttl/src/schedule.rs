@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base::Timestamp;
 use datum::{Datum, Result, Type};
-use exec::row_ttl::KIND;
+use exec::job_rows::ROW_TTL_KIND;
 use jobs::{Event, NewJob, Planner, Schedule, decode, encode};
 use serde::{Deserialize, Serialize};
 
@@ -78,7 +78,7 @@ impl Planner for TtlPlanner {
             schedule.due_since = None;
             let table = schedule.id().owner().filter(|_| crate::IS_ENABLED.get() && !schedule.is_running());
             let job = table.map(|table| NewJob {
-                kind: KIND,
+                kind: ROW_TTL_KIND,
                 description: format!("delete expired rows: {}", schedule.name()),
                 details: encode(&Details { table, cutoff: now }),
                 protected: None,

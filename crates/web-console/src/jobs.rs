@@ -1,6 +1,7 @@
 //! The page of long work: the rows of holdfast_schedules and holdfast_jobs.
 
-use exec::jobs::{JobState, ListedJob};
+use exec::job_list::ListedJob;
+use exec::jobs::JobState;
 use exec::to_postgres;
 
 use super::html::Column::{Long, Number, Word};

@@ -41,7 +41,7 @@ impl Backlog {
         let blocks = self.0.get_or_insert_with(empty);
         let len = block.bytes.len();
         if len > 0 {
-            blocks.file.append(block.bytes, node, session, &session.counters).await?;
+            blocks.file.append(block.bytes, &node.temp_files, session, &session.counters).await?;
             blocks.unread.push_back((len, block.tables));
         }
         Ok(())
@@ -51,7 +51,7 @@ impl Backlog {
     pub async fn pop(&mut self, node: &Node) -> Result<Option<BlockReader>> {
         let Some(blocks) = &mut self.0 else { return Ok(None) };
         let Some((len, tables)) = blocks.unread.pop_front() else { return Ok(None) };
-        let bytes = blocks.file.read(blocks.read_offset, len, node).await?;
+        let bytes = blocks.file.read(blocks.read_offset, len, &node.temp_files).await?;
         blocks.read_offset += len as u64;
         Ok(Some(BlockReader { bytes: Bytes::from(bytes), tables }))
     }

@@ -1,65 +1,19 @@
-//! The audit log: its classes, and its records as lines of JSON.
+//! The audit log: its records, as lines of JSON.
 //!
 //! A record has no parameter values and no error messages, because both can contain data of rows.
 
 mod objects;
 
-use std::ops::BitOr;
+use catalog::{AUDIT_LOG, DescriptorId};
+use datum::{Datum, Error, Type};
+use proto::BoxFuture;
 
-use datum::{Datum, Type};
-pub use objects::{Objects, targets};
-
+use crate::api::Startup;
+use crate::audit_classes::{Class, Classes};
+use crate::login::database_name;
 use crate::node::Node;
 
-/// A class of events.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Class {
-    Login,
-    Ddl,
-    Role,
-    Write,
-    Read,
-}
-
-/// The names of the classes, in their order.
-const NAMES: [&str; 5] = ["login", "ddl", "role", "write", "read"];
-
-/// A set of classes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Classes(u8);
-
-impl Classes {
-    pub const HINT: &str = "Give a list of: login, ddl, role, write, read, all, none.";
-
-    /// The classes in a list with commas.
-    pub fn parse(list: &str) -> Option<Classes> {
-        list.to_ascii_lowercase().split(',').map(str::trim).try_fold(Classes(0), |all, name| match name {
-            "" | "none" => Some(all),
-            "all" => Some(Classes(u8::MAX)),
-            name => NAMES.iter().position(|known| *known == name).map(|bit| Classes(all.0 | 1 << bit)),
-        })
-    }
-
-    pub fn has(self, class: Class) -> bool {
-        self.0 & 1 << class as u8 != 0
-    }
-
-    pub fn with(self, class: Class) -> Classes {
-        Classes(self.0 | 1 << class as u8)
-    }
-
-    pub(crate) fn without(self, class: Class) -> Classes {
-        Classes(self.0 & !(1 << class as u8))
-    }
-}
-
-impl BitOr for Classes {
-    type Output = Classes;
-
-    fn bitor(self, other: Classes) -> Classes {
-        Classes(self.0 | other.0)
-    }
-}
+pub use objects::{Objects, targets};
 
 /// What has happened.
 pub struct Event<'a> {
@@ -104,7 +58,7 @@ impl Node {
             "database": record.database,
             "peer": record.peer,
             "application": record.application,
-            "class": NAMES[event.class as usize],
+            "class": event.class.name(),
             "command": event.command,
             "statement": event.statement.map(sql::redact),
             "objects": event.objects,
@@ -116,6 +70,56 @@ impl Node {
         match &self.config.audit_file {
             Some(file) => file.try_send(line).unwrap_or_else(|refused| to_log(&refused.into_inner())),
             None => to_log(&line),
+        }
+    }
+
+    /// The gateway has refused a client.
+    pub fn login_refused<'a>(&'a self, startup: &'a Startup, error: &'a Error) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.note_login(startup, Err(error));
+        })
+    }
+
+    /// Counts and audits a login. `outcome`: the process id of its session, or 0 if it has none.
+    pub fn note_login(&self, startup: &Startup, outcome: std::result::Result<i32, &Error>) {
+        let (user, database, peer) = (&startup.user, database_name(startup), &startup.peer);
+        match outcome {
+            Ok(_) => self.counters.logins_accepted.inc(),
+            Err(error) => {
+                self.counters.logins_refused.inc();
+                if self.config.secure {
+                    tracing::warn!(?user, ?database, peer, sqlstate = error.code(), "a login was refused");
+                }
+            }
+        }
+        // Only stored settings count: a client that is refused must not choose whether it is audited.
+        let catalog = self.catalog.latest();
+        let none = DescriptorId(0);
+        let ids =
+            (catalog.database(database).map_or(none, |d| d.id), catalog.role(user).map_or(none, |r| r.id));
+        let stored = catalog.default_settings(ids.0, ids.1);
+        let list =
+            stored.iter().flat_map(|d| &d.values).rfind(|(name, _)| name.eq_ignore_ascii_case(AUDIT_LOG));
+        if list.and_then(|(_, list)| Classes::parse(list)).is_some_and(|classes| classes.has(Class::Login)) {
+            let application = startup.settings.iter().rfind(|(name, _)| name == "application_name");
+            let application = application.map_or("", |(_, value)| value);
+            let failure = outcome.err().map(Error::code);
+            let event = Event {
+                class: Class::Login,
+                command: "LOGIN",
+                statement: None,
+                objects: Vec::new(),
+                failure,
+            };
+            self.audit(&Record {
+                session: outcome.ok().filter(|pid| *pid != 0),
+                user,
+                role: user,
+                database,
+                peer,
+                application,
+                event,
+            });
         }
     }
 }

@@ -6,7 +6,7 @@ use catalog::{AUDIT_LOG, DescriptorId, Snapshot};
 use sql::statement::{CommentObject, DropObject, GrantObjects, NewName, ZoneOf};
 use sql::{Statement, Uses};
 
-use super::{Class, Classes};
+use crate::audit_classes::{Class, Classes};
 use crate::state::StatementSession;
 
 /// The objects of a statement, for its audit records.

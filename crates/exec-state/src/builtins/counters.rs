@@ -4,8 +4,8 @@ use datum::{Datum, Result};
 use system_views::{Counter, CounterReport};
 
 use super::{Call, SessionFunction, function, void};
-use crate::counters::DATABASES;
 use crate::state::Measurement;
+use crate::totals::DATABASES;
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[

@@ -187,8 +187,8 @@ impl sql_eval::expr::Session for StatementSession {
     }
 
     fn setting(&self, name: &str) -> Option<String> {
-        use crate::state::{isolation, read_only, tokens};
-        let kept_apart = [read_only::SETTING, isolation::SETTING, tokens::LAST_COMMIT];
+        use crate::state::{isolation, read_only};
+        let kept_apart = [read_only::SETTING, isolation::SETTING, crate::settings::LAST_COMMIT];
         if kept_apart.iter().any(|setting| name.eq_ignore_ascii_case(setting)) {
             self.note_read(|reads| reads.is_momentary = true);
             return self.shared.shown_settings().get(name);

@@ -11,7 +11,7 @@ use catalog::{DescriptorId, KeyOwner, Snapshot, TableDescriptor};
 use parking_lot::Mutex;
 use system_views::{Counter, Counts};
 
-use super::DATABASES;
+use crate::totals::DATABASES;
 
 /// By storage and index, until a node of this process takes them. Only a read of a file takes the lock.
 static READ: Mutex<BTreeMap<(u32, u32), i64>> = Mutex::new(BTreeMap::new());

@@ -15,9 +15,9 @@ use proto::wire::message;
 use system_views::Counts;
 use txn::{OwnWrites, Read, ScanOptions};
 
-use super::CounterFilter;
 use crate::error::corrupt;
 use crate::node::Node;
+use crate::totals::CounterFilter;
 
 const FORMAT: u8 = 1;
 /// How often a node collects the counts of its sessions. Urgent ones are saved then.
@@ -97,7 +97,7 @@ impl Node {
             let mut writes = self.load_counters().await?;
             // Taken before the catalog is read, so that it knows each of these objects that was ever committed.
             let known: Vec<(u32, u32)> = self.totals.totals.lock().counts.keys().copied().collect();
-            let in_use = ids_in_use(&self.read_now().await?.1);
+            let in_use = ids_in_use(&self.read_keys_now().await?.1);
             let (me, mut saving) = (self.coordinator.node(), Vec::new());
             {
                 let mut totals = self.totals.totals.lock();
@@ -136,15 +136,15 @@ impl Node {
             }
             totals.is_loaded = true;
         }
-        let in_use = ids_in_use(&self.read_now().await?.1);
+        let in_use = ids_in_use(&self.read_keys_now().await?.1);
         Ok(saved.iter().filter(|entry| !in_use.contains(&entry.id)).map(SavedCounts::deletion).collect())
     }
 
     /// What all nodes have saved: in one scope, or in all. Counts in an unknown format are left out.
     pub(super) async fn saved_counters(&self, scope: Option<u32>) -> Result<Vec<SavedCounts>> {
-        let (mut tx, _) = self.read_now().await?;
+        let (mut txn, _) = self.read_keys_now().await?;
         let mut saved = Vec::new();
-        for (key, value) in tx.system_keys().scan_now(keys::all_counters(scope)).await? {
+        for (key, value) in txn.scan_now(keys::all_counters(scope)).await? {
             let (scope, node, id) =
                 keys::counters_owner(&key).ok_or_else(|| corrupt("counters have an invalid key"))?;
             saved.extend(decode(&value).map(|counts| SavedCounts { scope, node, id, counts }));
@@ -156,10 +156,10 @@ impl Node {
     pub(super) async fn saved_counters_of(&self, filter: &CounterFilter) -> Result<Vec<SavedCounts>> {
         let scope = filter.scope;
         let Some(ids) = &filter.ids else { return self.saved_counters(Some(scope)).await };
-        let (mut tx, _) = self.read_now().await?;
+        let (mut txn, _) = self.read_keys_now().await?;
         // The keys are ordered by node, so the last one bounds the ids of the nodes, also of those that have left.
         let last_only = ScanOptions { reverse: true, row_limit: 1, ..ScanOptions::default() };
-        let last = tx.scan_keys(keys::all_counters(Some(scope)), last_only).await?;
+        let last = txn.scan_keys(keys::all_counters(Some(scope)), last_only).await?;
         let Some((_, last_node, _)) = last.first().and_then(keys::counters_owner) else {
             return Ok(Vec::new());
         };
@@ -170,7 +170,7 @@ impl Node {
         for node in 1..=last_node.0 {
             wanted.extend(ids.iter().map(|id| keys::counters(scope, NodeId(node), *id)));
         }
-        let values = tx.get(&wanted, Read::Untracked(OwnWrites::All)).await?;
+        let values = txn.get_for(&wanted, Read::Untracked(OwnWrites::All)).await?;
         let saved = wanted.iter().zip(values).filter_map(|(key, value)| {
             let (scope, node, id) = keys::counters_owner(key)?;
             Some(SavedCounts { scope, node, id, counts: decode(&value?)? })

@@ -225,13 +225,13 @@ impl SessionCounters {
     }
 
     /// Takes the counts of the transactions that have ended, and those of the database.
-    pub(super) fn take(&self) -> (HashMap<DescriptorId, Counts>, Counts) {
+    pub(crate) fn take(&self) -> (HashMap<DescriptorId, Counts>, Counts) {
         let mut state = self.0.lock();
         (std::mem::take(&mut state.ended), std::mem::take(&mut state.database))
     }
 
     /// The time since the last call.
-    pub(super) fn take_time(&self, now: i64) -> i64 {
+    pub(crate) fn take_time(&self, now: i64) -> i64 {
         let mut state = self.0.lock();
         let passed = (now - state.timed_until).max(0);
         state.timed_until += passed;

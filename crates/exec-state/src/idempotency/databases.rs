@@ -12,11 +12,13 @@ use datum::Result;
 use parking_lot::Mutex;
 use txn::Transaction;
 
-use super::TTL;
 use crate::error::from_repeatable;
+use crate::job_rows::ROW_TTL_KIND;
 use crate::node::Node;
 use crate::settings::{definition, units};
 
+/// The setting that says how long a key is kept.
+pub(crate) const TTL: &str = "idempotency_key_ttl";
 /// The job reads all entries, so it runs only so often within their TTL.
 const RUNS_IN_TTL: i64 = 24;
 
@@ -114,7 +116,7 @@ pub fn schedule(catalog: &Snapshot, id: DescriptorId) -> Result<Option<OwnedSche
     let seconds = (millis / 1000 / RUNS_IN_TTL).max(1);
     Ok(Some(OwnedSchedule {
         name: format!("row-level-ttl: idempotency keys of {} [{}]", database.name, id.0),
-        kind: crate::row_ttl::KIND,
+        kind: ROW_TTL_KIND,
         description: format!("{TTL} = '{}'", units::TIME.show(millis)),
         user: database.owner.clone(),
         recurrence: Recurrence::parse(&format!("@every {seconds}s"))?,

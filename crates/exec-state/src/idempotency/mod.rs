@@ -16,16 +16,15 @@ use proto::{LockOptions, LockPurpose, LockStrength, LockWait};
 use security::sealing::sha256;
 use txn::{CommitStatus, ScanOptions, Transaction};
 
-pub(crate) use databases::Databases;
-pub use databases::schedule;
-
+use self::databases::TTL;
 use crate::error::from_repeatable;
 use crate::node::Node;
 use crate::planted::{self, Bug};
 use crate::state::{StatementSession, Tx};
 
-/// The setting that says how long a key is kept.
-pub(crate) const TTL: &str = "idempotency_key_ttl";
+pub(crate) use databases::Databases;
+pub use databases::schedule;
+
 const KEY_BYTES_MAX: usize = 512;
 /// Only keys of one role can collide, and so much of their hashes rules that out.
 const DIGEST_BYTES: usize = 16;

@@ -1,7 +1,9 @@
 //! [`Budgets`]: limits the rate of lines or records. Each [`Class`] has its own, so that a flood of one hides no other.
 
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use base::map::HashMap;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -16,7 +18,7 @@ const SUM_UP_AFTER: Duration = Duration::from_secs(2);
 
 /// What a line or a record is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Class {
+pub(crate) enum Class {
     Timeout,
     Deadlock,
     LockWait,
@@ -33,7 +35,7 @@ const NAMES: [&str; 7] = ["timeout", "deadlock", "lock wait", "cancel", "fault",
 
 /// The budgets of all classes.
 #[derive(Default)]
-pub(super) struct Budgets([Mutex<Budget>; NAMES.len()]);
+pub(crate) struct Budgets([Mutex<Budget>; NAMES.len()]);
 
 #[derive(Default)]
 struct Budget {
@@ -47,7 +49,7 @@ struct Budget {
 
 impl Budgets {
     /// Whether a statement that took this long passes. Otherwise it is counted as left out.
-    pub(super) fn admit(&self, class: Class, took: Duration) -> bool {
+    pub(crate) fn admit(&self, class: Class, took: Duration) -> bool {
         let now = Instant::now();
         let mut budget = self.0[class as usize].lock();
         let full_at = budget.full_at.map_or(now, |at| at.max(now));
@@ -62,13 +64,26 @@ impl Budgets {
     }
 
     /// The classes of which some were left out a while ago, with their numbers. Each is returned once.
-    pub(super) fn take_left_out(&self) -> Vec<(&'static str, u64)> {
+    pub(crate) fn take_left_out(&self) -> Vec<(&'static str, u64)> {
         let take = |(name, budget): (&'static str, &Mutex<Budget>)| {
             let (_, count) = budget.lock().left_out.take_if(|(since, _)| since.elapsed() >= SUM_UP_AFTER)?;
             Some((name, count))
         };
         NAMES.into_iter().zip(&self.0).filter_map(take).collect()
     }
+}
+
+/// What a node keeps for its [reports of incidents](crate::incidents).
+#[derive(Default)]
+pub(crate) struct Incidents {
+    pub(crate) lines: Budgets,
+    pub(crate) records: Budgets,
+    /// `Node::watch_waits` runs.
+    pub(crate) is_watching: AtomicBool,
+    /// The last look has found a session that waits at another node.
+    pub(crate) has_remote_wait: AtomicBool,
+    /// When each wait that goes on was first seen, by process id.
+    pub(crate) waits_since: Mutex<HashMap<i32, Instant>>,
 }
 
 #[cfg(test)]

@@ -12,106 +12,25 @@
 //!
 //! The rules for secrets are those of [`crate::telemetry`].
 
-mod budget;
+pub(crate) mod budget;
 mod log;
 pub(crate) mod survey;
 mod watch;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::map::HashMap;
 use datum::Error;
 use datum::error::sqlstate;
-use history::{Blocker, Execution, Record};
-use parking_lot::Mutex;
-use tokio::time::Instant;
+use history::{Execution, Record};
 
-use self::budget::{Budgets, Class};
+use self::budget::Class;
 use self::log::Level;
 use crate::node::Node;
 use crate::state::SessionShared;
+use crate::watched::SeenWait;
 
 /// The history keeps the statements that take this long.
 pub const SLOW: Duration = Duration::from_secs(1);
-
-/// The part of a [`Node`].
-#[derive(Default)]
-pub(crate) struct Incidents {
-    lines: Budgets,
-    records: Budgets,
-    /// [`Node::watch_waits`] runs.
-    is_watching: AtomicBool,
-    /// The last look has found a session that waits at another node.
-    has_remote_wait: AtomicBool,
-    /// When each wait that goes on was first seen, by process id.
-    pub(crate) waits_since: Mutex<HashMap<i32, Instant>>,
-}
-
-/// The part of a session.
-#[derive(Default)]
-pub struct Watched {
-    /// Counts its statements. Only the session writes it.
-    statement: AtomicU64,
-    query_id: AtomicU64,
-    is_copying: AtomicBool,
-    lock_wait_us: AtomicU64,
-    last_wait: Mutex<Option<Box<SeenWait>>>,
-}
-
-/// The waits of one statement. The lock and the blocker are the last ones.
-#[derive(Clone, Default)]
-struct SeenWait {
-    statement: u64,
-    waited: Duration,
-    lock: Option<String>,
-    blocker: Option<Blocker>,
-}
-
-impl Watched {
-    /// A statement begins. Its fingerprint is 0 if it has none yet.
-    #[inline]
-    pub fn begin(&self, query_id: u64) {
-        self.statement.store(self.statement.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
-        self.query_id.store(query_id, Ordering::Relaxed);
-    }
-
-    /// The fingerprint of the current or last statement.
-    pub fn query_id(&self) -> u64 {
-        self.query_id.load(Ordering::Relaxed)
-    }
-
-    /// Says whether a COPY FROM takes data. Its calls to other nodes are not counted, so it may always wait there.
-    pub fn set_copying(&self, is_copying: bool) {
-        self.is_copying.store(is_copying, Ordering::Relaxed);
-    }
-
-    fn statement(&self) -> u64 {
-        self.statement.load(Ordering::Relaxed)
-    }
-
-    fn note_wait(&self, statement: u64, change: impl FnOnce(&mut SeenWait)) {
-        let mut last = self.last_wait.lock();
-        if last.as_ref().is_some_and(|seen| seen.statement != statement) {
-            *last = None;
-        }
-        change(last.get_or_insert_with(|| Box::new(SeenWait { statement, ..SeenWait::default() })));
-    }
-
-    fn current_wait(&self) -> SeenWait {
-        let last = self.last_wait.lock();
-        last.as_deref().filter(|seen| seen.statement == self.statement()).cloned().unwrap_or_default()
-    }
-}
-
-impl SessionShared {
-    /// For how long its statements were seen to wait for locks. Each look that finds a wait adds the time since the
-    /// look before, so the sum is right for many short waits, but not the part of one of them.
-    #[inline]
-    pub fn lock_wait_total(&self) -> Duration {
-        Duration::from_micros(self.watched.lock_wait_us.load(Ordering::Relaxed))
-    }
-}
 
 impl Node {
     /// A statement has failed, or was slow. `describe` gives the fields about the statement itself, and the plan if its
@@ -158,11 +77,6 @@ impl Node {
                 self.with_session(session, took, Execution { statement, sqlstate, ..Execution::default() });
             log::write(session, (class, Level::Fatal), message, &execution, None);
         }
-    }
-
-    /// The time since a moment of [`Node::now`].
-    pub fn time_since(&self, moment: i64) -> Duration {
-        Duration::from_micros(u64::try_from(self.now().saturating_sub(moment)).unwrap_or(0))
     }
 
     /// Adds what the session knows about its current statement.

@@ -4,23 +4,22 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use base::map::{HashMap, HashSet};
-use base::unicode;
-use base::{Timestamp, TxnId};
+use base::{Timestamp, TxnId, unicode};
 use catalog::{DescriptorId, Snapshot};
 use history::{Blocker, Client};
 use lock_waits::{Blocked, Graph, Lock, Mode, Object};
 use proto::SessionStatus;
 
-use crate::locks::storage_of;
 use crate::node::Node;
 use crate::state::SessionShared;
 use crate::status::QUERY_BYTES_MAX;
+use crate::table_key::storage_of;
 use crate::telemetry::{doubtful_text, shorten, statement_text};
 
 /// A session whose statement may be waiting for a lock.
 pub(crate) struct Suspect {
     pub session: Arc<SessionShared>,
-    /// Its number in [`super::Watched`].
+    /// Its number in [`crate::watched::Watched`].
     pub statement: u64,
     /// It waits at this node. Otherwise it waits for the answer of another one, for whatever reason.
     pub waits_here: bool,

@@ -6,7 +6,7 @@ use datum::Result;
 use proto::{BoxFuture, LockOptions, ScanRows};
 use txn::{OwnWrites, RowOf, ScanStream};
 
-use super::after_wait;
+use crate::error::after_wait;
 use crate::state::Tx;
 
 impl Tx {

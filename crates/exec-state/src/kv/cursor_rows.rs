@@ -7,8 +7,8 @@ use catalog::{TableLayout, keys};
 use datum::{Datum, Result};
 
 use super::move_notes::Note;
-use crate::locks::storage_of;
 use crate::state::Tx;
+use crate::table_key::storage_of;
 
 impl Tx {
     /// A cursor opens that WHERE CURRENT OF can name. Returns the first step of the transaction that it does not see.

@@ -14,11 +14,9 @@ use datum::{Error, Result};
 use proto::{BoxFuture, LockOptions, LockPurpose, LockStrength, LockWait};
 use txn::{CheckKind, KeyCheck, Savepoint, SnapshotRule, WantedLocks};
 
-use super::after_wait;
-use crate::error::is_retryable;
-use crate::state::StatementSession;
-use crate::state::Tx;
+use crate::error::{after_wait, is_retryable};
 use crate::state::call_stack::Callers;
+use crate::state::{StatementSession, Tx};
 
 base::threshold! {
     /// The most keys whose constraint checks wait to be sent together.

@@ -19,8 +19,8 @@ use catalog::{is_reinserted, keys};
 use datum::Result;
 use proto::{BoxFuture, ExportedVersion, LockOptions};
 
-use super::after_wait;
 use super::move_notes::{Arrival, Fate, Note, fate};
+use crate::error::after_wait;
 use crate::key_columns::have_same_keys;
 use crate::state::Tx;
 

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use proto::{BoxFuture, LockOptions, LockWait, Request, UnlockRequest};
 use txn::{ClaimMark, GuardMark, Savepoint, WantedLocks};
 
-use super::after_wait;
+use crate::error::after_wait;
 use crate::state::Tx;
 
 /// Locks that no statement requested are released after this time, because the client may be idle.

@@ -7,32 +7,26 @@
 //!
 //! A limit is stored like a default of a setting, but it is no setting of a session. So no session can change it (RL1).
 
-mod definitions;
 mod kind;
-mod report;
 mod session;
 mod storage;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use admission::FairRate;
 use base::map::HashMap;
-use base::memory::{Account, Quota};
+use base::memory::Quota;
 use catalog::{DescriptorId, SettingsDescriptor, Snapshot};
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
 pub use self::kind::LimitKind;
-pub use self::report::LimitUsage;
-pub(crate) use self::report::rows;
 pub use self::session::{Committing, SessionLimits};
-use self::storage::Storage;
-use crate::node::Node;
+pub(crate) use self::storage::{Room, Storage};
 use crate::planted::{self, Bug};
 use crate::state::SessionShared;
-
-/// A small statement of a superuser may exceed the memory of its node by this much, or by a sixteenth if that is less.
-const OVERDRAFT_BYTES_MAX: u64 = 16 << 20;
 
 /// The limits of the newest catalog that a node knows, and the sessions that they can apply to.
 #[derive(Default)]
@@ -47,21 +41,21 @@ struct Registry {
 }
 
 /// One limit of a role, of a database, or of a role in a database. A change replaces it.
-struct Limit {
+pub(crate) struct Limit {
     /// The id of the descriptor that stores it.
-    id: DescriptorId,
-    role: Option<DescriptorId>,
-    database: Option<DescriptorId>,
-    kind: LimitKind,
-    value: u64,
+    pub(crate) id: DescriptorId,
+    pub(crate) role: Option<DescriptorId>,
+    pub(crate) database: Option<DescriptorId>,
+    pub(crate) kind: LimitKind,
+    pub(crate) value: u64,
     /// For errors: `memory_limit of role "r" (64MB)`.
-    label: Arc<str>,
-    meter: Meter,
+    pub(crate) label: Arc<str>,
+    pub(crate) meter: Meter,
 }
 
 /// What a limit counts at this node.
-enum Meter {
-    /// [`Node::shares`] counts it, together with the requests of other nodes.
+pub(crate) enum Meter {
+    /// `Node::shares` counts it, together with the requests of other nodes.
     Share,
     Rate(FairRate),
     Quota(Arc<Quota>),
@@ -103,13 +97,20 @@ impl Limits {
         self.0.lock().generation
     }
 
+    /// Gives a session the present limits, and all later ones.
+    pub fn enter(&self, pid: i32, limits: &Arc<SessionLimits>) {
+        let mut registry = self.0.lock();
+        limits.follow(registry.limits.values());
+        registry.sessions.insert(pid, limits.clone());
+    }
+
     pub fn leave(&self, session: &SessionShared) {
         if session.limits.get().is_some() {
             self.0.lock().sessions.remove(&session.pid);
         }
     }
 
-    fn all(&self) -> Vec<Arc<Limit>> {
+    pub fn all(&self) -> Vec<Arc<Limit>> {
         self.0.lock().limits.values().cloned().collect()
     }
 }
@@ -150,42 +151,6 @@ impl Limit {
     }
 }
 
-impl Node {
-    /// The memory account of a new session. With that of a superuser, an operator can always look and cancel (RL8).
-    pub fn session_memory(&self, session: &SessionShared) -> Account {
-        let overdraft_bytes = match self.is_superusers(session) {
-            true => OVERDRAFT_BYTES_MAX.min(self.memory.bytes_max() / 16),
-            false => 0,
-        };
-        self.memory.session(self.config.session_bytes_max, overdraft_bytes, session.temp_disk.clone())
-    }
-
-    /// An account for the notifications of a session's transaction.
-    pub(crate) fn notify_memory(&self) -> Account {
-        self.memory.child("NOTIFY in one transaction", self.config.session_bytes_max)
-    }
-
-    /// Makes a client's session subject to the present and future limits of its database and of the role that has logged in.
-    pub fn limit_session(&self, session: &SessionShared, memory: &Account) {
-        if self.is_superusers(session) {
-            return;
-        }
-        let limits = session.limits.get_or_init(|| SessionLimits::new(self, session, memory));
-        let mut registry = self.catalog.limits.0.lock();
-        limits.follow(registry.limits.values());
-        registry.sessions.insert(session.pid, limits.clone());
-    }
-
-    /// Undoes [`Node::limit_session`] for a session that the node does not list.
-    pub fn end_limits(&self, session: &SessionShared) {
-        self.catalog.limits.leave(session);
-    }
-
-    fn is_superusers(&self, session: &SessionShared) -> bool {
-        self.catalog.latest().role_by_id(session.login.session.id).is_some_and(|role| role.superuser)
-    }
-}
-
 impl SessionShared {
     /// Its limits, if it has any.
     #[inline]
@@ -209,6 +174,20 @@ impl SessionShared {
 }
 
 /// `wait_event_type` and `wait_event` in pg_stat_activity.
-const WAIT_TYPE: &str = "Limit";
-const CPU_WAIT: &str = "CpuShare";
+pub(crate) const WAIT_TYPE: &str = "Limit";
+pub(crate) const CPU_WAIT: &str = "CpuShare";
 const WRITE_WAIT: &str = "WriteRate";
+
+/// What a node has counted for one limit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LimitUsage {
+    pub(crate) id: u32,
+    pub(crate) kind: LimitKind,
+    /// In the unit of the limit. Stored bytes are measured by the node that asks.
+    pub(crate) used: u64,
+    /// The process ids of the sessions that wait there.
+    pub(crate) waiting: Vec<i32>,
+    pub(crate) waits: u64,
+    pub(crate) waited: Duration,
+    pub(crate) refusals: u64,
+}

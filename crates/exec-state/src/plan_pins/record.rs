@@ -22,7 +22,7 @@ pub(super) struct Record {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct StoredPin {
+pub(crate) struct StoredPin {
     pub database: u32,
     pub query_id: u64,
     pub plan_id: u64,
@@ -52,7 +52,7 @@ pub fn outline(query: &Query) -> Vec<u8> {
 }
 
 /// The inverse of [`outline`].
-pub(super) fn pin_of(outline: &[u8]) -> Option<Pin> {
+pub(crate) fn pin_of(outline: &[u8]) -> Option<Pin> {
     message::decode(outline.strip_prefix(&[OUTLINE_FORMAT])?).ok()
 }
 

@@ -15,7 +15,6 @@ mod storage;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::metrics::{Counter, Registry};
 use base::{Span, Timestamp};
 use catalog::streams::notes::TableEvent;
 use catalog::{DescriptorId, KeyOwner, TableDescriptor, keys};
@@ -48,20 +47,6 @@ pub struct PrivateLoad {
 struct LoadedTable {
     old: Arc<TableDescriptor>,
     new: TableDescriptor,
-}
-
-/// Metrics of private loads.
-pub(crate) struct LoadCounters {
-    pub published: Counter,
-    abandoned: Counter,
-}
-
-impl LoadCounters {
-    pub fn new(registry: &Registry) -> LoadCounters {
-        let help = "Loads of empty tables that have filled private storage.";
-        let of = |outcome| registry.counter("sql_private_loads_total", &[("outcome", outcome)], help);
-        LoadCounters { published: of("published"), abandoned: of("abandoned") }
-    }
 }
 
 impl PrivateLoad {

@@ -94,19 +94,6 @@ async fn wait_for_rivals(node: &Node, own: &[ReservedZone]) -> Result<()> {
 }
 
 impl Node {
-    /// The regions of the cluster's nodes, each with the locality of each of its nodes.
-    pub fn cluster_regions(&self) -> BoxFuture<'_, BTreeMap<String, Vec<Vec<(String, String)>>>> {
-        Box::pin(async move {
-            let mut regions: BTreeMap<String, Vec<_>> = BTreeMap::new();
-            for locality in self.ranges.localities().await {
-                if let Some(region) = base::topology::region_in(&locality).map(str::to_owned) {
-                    regions.entry(region).or_default().push(locality);
-                }
-            }
-            regions
-        })
-    }
-
     /// Waits until the ranges of these databases are where the committed catalog wants them.
     pub(crate) fn settle_databases(&self, databases: Vec<DescriptorId>) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {

@@ -1,6 +1,6 @@
 //! The rows of SHOW REGIONS, SHOW SURVIVAL GOAL and SHOW LOCALITIES.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use catalog::{DatabaseDescriptor, DatabaseRegions, RelationKind, SessionCatalog};
@@ -87,6 +87,19 @@ impl Node {
                 }
             }
             Ok(rows)
+        })
+    }
+
+    /// The regions of the cluster's nodes, each with the locality of each of its nodes.
+    pub fn cluster_regions(&self) -> BoxFuture<'_, BTreeMap<String, Vec<Vec<(String, String)>>>> {
+        Box::pin(async move {
+            let mut regions: BTreeMap<String, Vec<_>> = BTreeMap::new();
+            for locality in self.ranges.localities().await {
+                if let Some(region) = base::topology::region_in(&locality).map(str::to_owned) {
+                    regions.entry(region).or_default().push(locality);
+                }
+            }
+            regions
         })
     }
 }

@@ -20,14 +20,15 @@ use datum::{Error, Result};
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
+use txn::Transaction;
 
+pub use self::registry::IdStatus;
 pub(crate) use self::registry::{CommitState, OpenId};
 use self::registry::{IdRegistry, first_id_above, time_below};
 use self::roll::{FOUNDER, Member, Roll, StoredRoll};
 use crate::conflict::serialization_failure;
 use crate::node::Node;
 use crate::planted::{self, Bug};
-use crate::state::Tx;
 use crate::stored_catalog::StoredCatalog;
 
 /// What a node needs to tell which transactions are running.
@@ -44,28 +45,6 @@ pub struct IdReport {
     process: ProcessId,
     /// `None` if it does not remember that time.
     running: Option<Vec<u64>>,
-}
-
-/// What has become of a transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum IdStatus {
-    /// It has not ended.
-    InProgress,
-    /// It has committed.
-    Committed,
-    /// It was rolled back.
-    Aborted,
-}
-
-impl IdStatus {
-    /// The result of pg_xact_status().
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            IdStatus::InProgress => "in progress",
-            IdStatus::Committed => "committed",
-            IdStatus::Aborted => "aborted",
-        }
-    }
 }
 
 impl RunningIds {
@@ -162,13 +141,13 @@ impl Node {
     }
 
     /// XS3: whether no snapshot has taken this id for ended. If so, the commit validates that none does meanwhile.
-    pub fn guard_id<'a>(&'a self, id: u64, tx: &'a mut Tx) -> BoxFuture<'a, Result<bool>> {
+    pub fn guard_id<'a>(&'a self, id: u64, txn: &'a mut Transaction) -> BoxFuture<'a, Result<bool>> {
         Box::pin(async move {
             if planted::on(Bug::CommitOffTheRoll) {
                 return Ok(true);
             }
             let (roll, read_ts) = self.ids.roll.at(None).await?;
-            tx.for_commit().add_later_read(Span::point(keys::gateway_roll()), &self.catalog.version, read_ts);
+            txn.add_later_read(Span::point(keys::gateway_roll()), &self.catalog.version, read_ts);
             let Some(Member { admission, .. }) = self.member_of(&roll) else { return Ok(roll.is_empty()) };
             let drawn_ts = time_below(id).min(read_ts);
             let known = *self.ids.admitted.lock();

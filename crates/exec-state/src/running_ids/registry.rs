@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use base::Timestamp;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use txn::Coordinator;
 
-use super::IdStatus;
 use crate::planted::{self, Bug};
 use crate::time::{from_postgres, to_postgres};
 
@@ -184,6 +184,28 @@ pub(super) fn first_id_above(read_ts: Timestamp) -> u64 {
 pub(super) fn time_below(id: u64) -> Timestamp {
     let tick = ((id >> 32) << TICK_BITS) | (u64::from(id as u32) >> NODE_BITS);
     from_postgres((tick.saturating_sub(1) * TICK_MICROS).cast_signed())
+}
+
+/// What has become of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum IdStatus {
+    /// It has not ended.
+    InProgress,
+    /// It has committed.
+    Committed,
+    /// It was rolled back.
+    Aborted,
+}
+
+impl IdStatus {
+    /// The result of pg_xact_status().
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            IdStatus::InProgress => "in progress",
+            IdStatus::Committed => "committed",
+            IdStatus::Aborted => "aborted",
+        }
+    }
 }
 
 #[cfg(test)]

@@ -18,7 +18,6 @@ use proto::BoxFuture;
 use txn::{FailureKind, Read, RetryPolicy, Transaction, TxnOptions};
 
 use crate::error::corrupt;
-use crate::state::transaction;
 use crate::stored_catalog::{self, StoredCatalog};
 
 const FORMAT: u8 = 1;
@@ -54,7 +53,7 @@ impl StoredRoll {
     pub fn at(&self, read_at: Option<Timestamp>) -> BoxFuture<'_, Result<(Arc<Roll>, Timestamp)>> {
         Box::pin(async move {
             let options = TxnOptions { read_at, ..TxnOptions::default() };
-            let (mut txn, catalog) = transaction::begin(&self.catalog, options).await?;
+            let (mut txn, catalog) = stored_catalog::begin(&self.catalog, options).await?;
             let (version, read_ts) = (catalog.shared_version, txn.snapshot_ts());
             let known = self.known.lock().clone().filter(|(known, _)| *known == version);
             if let Some((_, roll)) = known {
@@ -83,7 +82,7 @@ impl StoredRoll {
     }
 
     async fn try_change(&self, present: &[(NodeId, ProcessId)], silent: &Roll) -> Result<()> {
-        let (mut txn, _) = transaction::begin(&self.catalog, TxnOptions::default()).await?;
+        let (mut txn, _) = stored_catalog::begin(&self.catalog, TxnOptions::default()).await?;
         let version = stored_catalog::lock_version(&mut txn).await?;
         let old = read(&mut txn).await?;
         let new = changed(&old, present, silent, version + 1);

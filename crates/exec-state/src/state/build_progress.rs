@@ -3,13 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use catalog::{IndexId, TableDescriptor};
+use catalog::{IndexId, Snapshot, TableDescriptor};
 use parking_lot::Mutex;
 use system_views::IndexBuild;
 
-use super::{SessionShared, StatementSession};
-use crate::gateways::Gathered;
-use crate::node::Node;
+use super::SessionShared;
 
 /// How far a build is.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +50,7 @@ impl SessionShared {
         });
     }
 
-    fn shown_build(&self, catalog: &catalog::Snapshot) -> Option<IndexBuild> {
+    pub(crate) fn shown_build(&self, catalog: &catalog::Snapshot) -> Option<IndexBuild> {
         let (progress, lockers_total) = self.build.progress.lock().clone()?;
         Some(IndexBuild {
             pid: self.pid,
@@ -73,25 +71,6 @@ impl SessionShared {
     }
 }
 
-impl Node {
-    /// The index builds that the sessions of this node show.
-    pub fn index_builds_here(&self) -> Vec<IndexBuild> {
-        let catalog = self.catalog.latest();
-        self.sessions().iter().filter_map(|session| session.shown_build(&catalog)).collect()
-    }
-
-    /// Those of all nodes, by process id.
-    pub(crate) async fn index_builds(&self) -> Gathered<Vec<IndexBuild>> {
-        let mut all = match self.gateways.get() {
-            Some(gateways) => gateways.index_builds().await,
-            None => Gathered::default(),
-        };
-        all.found.extend(self.index_builds_here());
-        all.found.sort_by_key(|build| build.pid);
-        all
-    }
-}
-
 /// Shows a build inside of the session's transaction, until it is dropped.
 pub struct BlockingBuild {
     shared: Arc<SessionShared>,
@@ -99,8 +78,12 @@ pub struct BlockingBuild {
 }
 
 impl BlockingBuild {
-    pub fn begin(table: &TableDescriptor, index: IndexId, session: &StatementSession) -> BlockingBuild {
-        let committed = session.node.catalog.latest();
+    pub fn begin(
+        table: &TableDescriptor,
+        index: IndexId,
+        committed: &Snapshot,
+        shared: &Arc<SessionShared>,
+    ) -> BlockingBuild {
         let oid = table.index(index).map(|index| index.oid);
         let exists = oid.is_some_and(|oid| committed.index_by_oid(oid).is_some());
         let progress = BuildProgress {
@@ -111,8 +94,8 @@ impl BlockingBuild {
             tuples_total: committed.statistics(table.id).map_or(0, |known| known.rows as u64),
             ..BuildProgress::default()
         };
-        session.shared.show_build(Some(progress.clone()));
-        BlockingBuild { shared: session.shared.clone(), progress }
+        shared.show_build(Some(progress.clone()));
+        BlockingBuild { shared: shared.clone(), progress }
     }
 
     /// The build goes on to its next rows. Those before them are done.

@@ -6,10 +6,10 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use catalog::{DescriptorId, TableDescriptor};
+use catalog::{DescriptorId, Snapshot, TableDescriptor};
 
+use super::SessionShared;
 use super::restriction::Restriction;
-use super::{SessionShared, StatementSession};
 use crate::settings::Identity;
 
 /// While it exists, the session cannot set `role` or `session_authorization`. Dropping it gives the session its
@@ -32,9 +32,9 @@ impl FixedRole {
 
     /// Takes the role of a table's owner. A table of the first release can have an owner that is not a role. Then the
     /// current role stays.
-    pub fn owner_of(table: &TableDescriptor, session: &StatementSession) -> FixedRole {
-        let fixed = FixedRole::current(&session.shared);
-        if let Some(owner) = session.catalog.snapshot.role(&table.owner)
+    pub fn owner_of(table: &TableDescriptor, shared: &Arc<SessionShared>, catalog: &Snapshot) -> FixedRole {
+        let fixed = FixedRole::current(shared);
+        if let Some(owner) = catalog.role(&table.owner)
             && owner.id != fixed.before.current().id
         {
             let identity = Identity { session: fixed.before.session.clone(), role: Some((&**owner).into()) };
@@ -47,24 +47,6 @@ impl FixedRole {
     pub fn restricted(mut self) -> FixedRole {
         self.restriction = Some(Box::new(Restriction::begin(&self.shared)));
         self
-    }
-}
-
-impl StatementSession {
-    /// The same statement with the privileges of a table's owner. Names keep their meaning. `None` if the owner is its
-    /// role already, or is not a role.
-    pub fn of_owner(&self, table: &TableDescriptor) -> Option<StatementSession> {
-        let owner =
-            self.catalog.snapshot.role(&table.owner).filter(|owner| owner.id != self.rights.user.role.id)?;
-        let mut rights = (*self.rights).clone();
-        rights.user = self.rights.of(owner.id);
-        let mut copy = self.for_dry_run();
-        copy.is_dry_run = self.is_dry_run;
-        copy.join_transaction_of(self);
-        copy.recorded = self.recorded.clone();
-        copy.user = owner.name.clone();
-        copy.rights = Arc::new(rights);
-        Some(copy)
     }
 }
 

@@ -2,12 +2,11 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use datum::Error;
 use datum::error::sqlstate;
-use datum::{Error, Result};
 use sql::statement::IsolationLevel;
 
-use super::{SessionShared, StatementSession};
-use crate::settings::isolation_level;
+use super::SessionShared;
 
 /// The setting that shows the level in effect. [`Settings`](crate::settings::Settings) does not hold its value.
 pub const SETTING: &str = "transaction_isolation";
@@ -77,16 +76,5 @@ impl SessionShared {
     /// The level of a transaction that asks for none. `None` if all levels run as SERIALIZABLE.
     pub fn default_isolation(&self) -> Option<IsolationLevel> {
         self.change_settings(|settings| settings.cached().default_isolation)
-    }
-}
-
-impl StatementSession {
-    /// Sets [`SETTING`] while a statement runs. It is too late for another level then.
-    pub(super) fn set_isolation(&self, value: Option<&str>, local: bool) -> Result<()> {
-        let is_honoured = self.shared.default_isolation().is_some();
-        match value.and_then(isolation_level) {
-            Some(level) if is_honoured && level != self.shared.isolation() => Err(too_late()),
-            _ => self.shared.set(SETTING, value, local).map(drop),
-        }
     }
 }

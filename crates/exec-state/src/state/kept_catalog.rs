@@ -21,9 +21,10 @@ use proto::BoxFuture;
 use sql::plan::{PlanKind, Query};
 use txn::{ScanOptions, TxnOptions};
 
+use super::Tx;
 use super::builds::ONLINE_INDEX_IDS;
-use super::{Tx, transaction};
 use crate::conflict::{newer_storage, serialization_failure};
+use crate::stored_catalog;
 use crate::table_locks::{WeakLocks, is_shared};
 
 /// The committed catalog at a kept snapshot.
@@ -91,7 +92,7 @@ impl Tx {
     /// Takes the catalog of the present. The kept snapshot stays.
     pub fn take_present_catalog(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            let (present, committed) = transaction::begin(&self.stored, TxnOptions::default()).await?;
+            let (present, committed) = stored_catalog::begin(&self.stored, TxnOptions::default()).await?;
             self.follow(committed, present.snapshot_ts())
         })
     }

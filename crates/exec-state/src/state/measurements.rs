@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use base::{NodeId, Span};
-use catalog::{DescriptorId, RelationKind, Subset, TableDescriptor, keys};
+use catalog::{DescriptorId, Subset, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use lock_waits::Blocked;
@@ -17,6 +17,7 @@ use super::{AsyncOperation, StatementSession};
 use crate::api::Severity;
 use crate::error::from_kv;
 use crate::gateways::warnings;
+use crate::table_reports::spans_of;
 
 /// A statement that asks for more relations than this gets the sizes of the next one's whole schema at once, and after
 /// that those of the whole database.
@@ -72,15 +73,6 @@ impl Measurements {
             other => self.done.contains(&other),
         }
     }
-}
-
-/// The keys of a table and of its secondary indexes. Its primary key has none of its own: it is the order of the rows.
-pub(crate) fn spans_of(table: &TableDescriptor) -> impl Iterator<Item = (DescriptorId, Span)> {
-    let is_stored = table.kind == RelationKind::Table && !table.is_partitioned();
-    table.indexes.iter().enumerate().filter(move |_| is_stored).flat_map(move |(at, index)| {
-        let id = if at == 0 { table.id } else { index.oid };
-        table.index_spans(index.id).iter().map(move |span| (id, span))
-    })
 }
 
 fn spans_in(objects: &Subset<'_>) -> Vec<(DescriptorId, Span)> {

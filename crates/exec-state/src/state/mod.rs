@@ -6,6 +6,7 @@
 //! | `Tx` | one attempt of a transaction |
 //! | `StatementSession` | one statement; its expressions see the session through it |
 
+mod allowed_writes;
 mod async_operation;
 mod build_progress;
 pub mod builds;
@@ -17,7 +18,10 @@ pub mod deferred;
 mod dependence;
 mod effects;
 pub mod firing_event;
+mod fixed_reads;
 mod fixed_role;
+mod home_region;
+mod id_functions;
 pub mod identity;
 mod invocation;
 pub mod isolation;
@@ -28,6 +32,7 @@ mod measurements;
 mod notices;
 pub mod open_objects;
 mod own_catalog;
+mod pin_calls;
 mod progress_notices;
 mod publisher_calls;
 pub mod read_only;
@@ -38,6 +43,7 @@ mod savepoints;
 pub(crate) mod seeded_random;
 mod sequence_calls;
 mod session_reads;
+mod set;
 mod shared;
 mod signals;
 pub mod snapshot;
@@ -45,11 +51,14 @@ pub mod spill_file;
 mod statement;
 mod statement_order;
 mod stream_notes;
+mod subscription_calls;
+mod temporary_catalog;
 mod temporary_commits;
 pub mod tokens;
 pub mod transaction;
 mod transaction_ids;
 pub mod variable_memory;
+mod visible_jobs;
 
 pub use build_progress::{BlockingBuild, BuildProgress};
 pub(crate) use catalog_queries::CatalogQueries;
@@ -60,7 +69,7 @@ pub use effects::{EffectsMark, Undo};
 pub use fixed_role::FixedRole;
 pub use invocation::{Invocation, TransitionTable, TriggerData};
 pub use listed_statement::ListedStatement;
-pub(crate) use measurements::{Measurement, spans_of};
+pub(crate) use measurements::Measurement;
 pub use recorded_values::RecordedValues;
 pub use session_reads::SessionReads;
 pub(crate) use shared::SettingsFrame;

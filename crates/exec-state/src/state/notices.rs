@@ -10,10 +10,9 @@ use proto::wire::message;
 use serde::{Deserialize, Serialize};
 
 use super::SessionShared;
-use super::spill_file::{SpillFile, corrupt};
+use super::spill_file::{SpillFile, TempFiles, corrupt};
 use crate::api::{Severity, Sink, flush_if_full};
 use crate::error::out_of_memory;
-use crate::node::Node;
 
 /// An endless loop must not fill the disk.
 const FILE_BYTES_MAX: u64 = 4 << 30;
@@ -91,9 +90,9 @@ impl Notices {
     }
 
     /// Passes all notices to a sink, at the pace of its client. The statement may have committed, so this cannot fail.
-    pub async fn send(self, node: &Node, sink: &mut dyn Sink) {
+    pub async fn send(self, files: &TempFiles, sink: &mut dyn Sink) {
         for block in &self.blocks {
-            let notices = self.read(block, node).await.unwrap_or_else(|error| {
+            let notices = self.read(block, files).await.unwrap_or_else(|error| {
                 let lost = format!(
                     "{} notices could not be read: {}",
                     block.positions.len(),
@@ -139,8 +138,8 @@ impl Notices {
         (Block { offset, bytes: bytes.len(), positions: self.spilled_count()..self.len(), sources }, bytes)
     }
 
-    async fn read(&self, block: &Block, node: &Node) -> Result<Vec<(Severity, Error)>> {
-        let bytes = self.file.as_ref().ok_or_else(corrupt)?.read(block.offset, block.bytes, node).await?;
+    async fn read(&self, block: &Block, files: &TempFiles) -> Result<Vec<(Severity, Error)>> {
+        let bytes = self.file.as_ref().ok_or_else(corrupt)?.read(block.offset, block.bytes, files).await?;
         let spilled: Vec<SpilledNotice> = message::decode(&bytes).map_err(|_| corrupt())?;
         let mut notices = Vec::with_capacity(block.positions.len());
         for notice in spilled.into_iter().take(block.positions.len()) {
@@ -184,8 +183,8 @@ impl SessionShared {
 
     /// Moves the notices that are in memory to the file. If that fails, the notice that has filled the memory counts
     /// as not raised: a routine that catches the error must not be able to pile up more.
-    pub async fn spill_notices(&self, node: &Node, memory: &Account) -> Result<()> {
-        let spilled = self.append_notices(node, memory).await;
+    pub async fn spill_notices(&self, files: &TempFiles, memory: &Account) -> Result<()> {
+        let spilled = self.append_notices(files, memory).await;
         let mut notices = self.notices.lock();
         while spilled.is_err() && notices.should_spill() {
             let count = notices.len() - 1;
@@ -194,7 +193,7 @@ impl SessionShared {
         spilled
     }
 
-    async fn append_notices(&self, node: &Node, memory: &Account) -> Result<()> {
+    async fn append_notices(&self, files: &TempFiles, memory: &Account) -> Result<()> {
         let mut file = self.notices.lock().file.clone().unwrap_or_else(|| SpillFile::new("notices"));
         if file.size() > FILE_BYTES_MAX {
             let message = format!("the notices of a statement are limited to {FILE_BYTES_MAX} bytes");
@@ -205,7 +204,7 @@ impl SessionShared {
         let excess_bytes = self.notices.lock().newest_bytes.saturating_sub(2 * BLOCK_BYTES.get());
         let _copies = memory.reserve(3 * excess_bytes as u64).map_err(out_of_memory)?;
         let (block, bytes) = self.notices.lock().encode_newest(file.size());
-        file.append(bytes, node, self, &self.counters).await?;
+        file.append(bytes, files, self, &self.counters).await?;
         // Only the statement adds notices, and it has waited here.
         let mut notices = self.notices.lock();
         notices.truncate(block.positions.start);

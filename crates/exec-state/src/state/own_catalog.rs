@@ -23,8 +23,8 @@ use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
 use txn::TxnOptions;
 
 use super::kept_catalog::KeptCatalog;
-use super::temporary_commits::is_confined;
-use super::{Dependence, SessionShared, StatementSession, Tx, transaction};
+use super::temporary_catalog::is_confined;
+use super::{Dependence, SessionShared, StatementSession, Tx};
 use crate::kv::Locking;
 use crate::planted::{self, Bug};
 use crate::stored_catalog::{self, changed_concurrently};
@@ -238,9 +238,9 @@ impl Tx {
             let past = TxnOptions { read_at: Some(read_ts), ..TxnOptions::default() };
             // Only a read of the present sees the commits of nodes whose clocks are ahead.
             let options = if self.is_as_of() { past.clone() } else { TxnOptions::default() };
-            let mut exact = transaction::begin_exactly(&self.stored, options).await?.1;
+            let mut exact = stored_catalog::begin_exactly(&self.stored, options).await?.1;
             if exact.shared_version != shared_version {
-                exact = transaction::begin_exactly(&self.stored, past).await?.1;
+                exact = stored_catalog::begin_exactly(&self.stored, past).await?.1;
             }
             if exact.shared_version == shared_version
                 && (self.is_as_of() || exact.version > self.own.base.version)
@@ -277,7 +277,7 @@ impl Tx {
 
     /// The committed catalog of the present, if that is newer than its base. The snapshot stays.
     async fn newer_catalog(&mut self) -> Result<Option<Arc<Snapshot>>> {
-        let (_, newest) = transaction::begin(&self.stored, TxnOptions::default()).await?;
+        let (_, newest) = stored_catalog::begin(&self.stored, TxnOptions::default()).await?;
         Ok((newest.version > self.own.base.version).then_some(newest))
     }
 

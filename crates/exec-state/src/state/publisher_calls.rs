@@ -7,7 +7,7 @@ use datum::{Datum, Error, Result};
 
 use super::{AsyncOperation, StatementSession};
 use crate::publisher::Caller;
-use crate::services::unavailable;
+use crate::service_set::unavailable;
 
 impl StatementSession {
     /// The result of a call. The row is evaluated again when it has returned.

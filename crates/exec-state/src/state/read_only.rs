@@ -1,13 +1,11 @@
-//! READ ONLY transactions: what they may do, and that they stay read-only.
+//! The mode READ ONLY of a transaction, and its errors.
 
 use std::sync::atomic::Ordering;
 
-use catalog::DescriptorId;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use sql::plan::{Plan, PlanKind, Query};
 
-use super::{SessionShared, StatementSession};
+use super::SessionShared;
 use crate::settings::{Settings, parse_bool};
 
 /// The setting that shows and changes the mode. [`Settings`] does not hold its value, so RESET ALL keeps the mode, and
@@ -53,56 +51,7 @@ impl SessionShared {
             settings.force(SETTING, "on");
         }
         settings.overrule(super::isolation::SETTING, self.isolation().name());
-        settings.overrule(super::tokens::LAST_COMMIT, &self.shown_last_commit());
+        settings.overrule(crate::settings::LAST_COMMIT, &self.shown_last_commit());
         settings
     }
-}
-
-impl StatementSession {
-    /// Changes [`SETTING`] while a statement runs. It is too late for READ WRITE then.
-    pub(super) fn set_mode(&self, value: Option<&str>) -> Result<()> {
-        match parse(value)? {
-            true => self.shared.set_read_only(true),
-            false if self.shared.is_read_only() => return Err(too_late()),
-            false => {}
-        }
-        Ok(())
-    }
-
-    /// Whether the transaction may write the rows of a table in this schema.
-    pub fn may_write_in(&self, schema: DescriptorId) -> bool {
-        // Nothing can be written in the past, or after others have begun to read at the same snapshot.
-        let is_present = !self.is_as_of
-            && self.snapshot.as_ref().is_none_or(|snapshot| !snapshot.is_exported.load(Ordering::Relaxed));
-        let is_temporary =
-            || self.catalog.snapshot.schema_by_id(schema).is_some_and(|s| s.temporary.is_some());
-        !self.shared.is_read_only() || is_present && is_temporary()
-    }
-
-    /// Returns 25006 if the transaction is read-only, and the query writes or locks rows that are not temporary.
-    pub fn check_query_is_allowed(&self, query: &Query) -> Result<()> {
-        if !query.writes || !self.shared.is_read_only() {
-            return Ok(());
-        }
-        let is_allowed = |plan: &&Plan| match &plan.kind {
-            PlanKind::LockRows { targets, .. } => {
-                targets.iter().all(|target| self.may_write_in(target.table.schema))
-            }
-            _ => plan.written_table().is_none_or(|table| self.may_write_in(table.schema)),
-        };
-        if query.nodes().iter().all(is_allowed) { Ok(()) } else { Err(refused(&command(query))) }
-    }
-}
-
-/// What messages call a query.
-fn command(query: &Query) -> String {
-    let name = query.root.subtree().into_iter().find_map(|plan| match &plan.kind {
-        PlanKind::Insert { .. } => Some("INSERT".to_owned()),
-        PlanKind::Update { .. } => Some("UPDATE".to_owned()),
-        PlanKind::Delete { .. } => Some("DELETE".to_owned()),
-        PlanKind::Merge { .. } => Some("MERGE".to_owned()),
-        PlanKind::LockRows { targets, .. } => Some(format!("SELECT {}", targets.first()?.lock.clause())),
-        _ => None,
-    });
-    name.unwrap_or_else(|| "SELECT".to_owned())
 }

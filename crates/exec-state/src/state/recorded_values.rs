@@ -16,7 +16,7 @@ use datum::{Datum, Result, Type};
 use parking_lot::Mutex;
 use proto::SessionSignal;
 
-use crate::plan_pins::PinChange;
+use super::pin_calls::PinChange;
 use crate::sequence::SequenceState;
 use crate::statement_stats::StatementKey;
 

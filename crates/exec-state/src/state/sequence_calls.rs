@@ -12,9 +12,10 @@ use sql_eval::{EvalContext, Expr};
 use table_locks::{Mode, Noted};
 use txn::TxnOptions;
 
-use super::{StatementSession, transaction};
+use super::StatementSession;
 use crate::planted::{self, Bug};
 use crate::sequence::{Block, exhausted, undefined};
+use crate::stored_catalog;
 
 /// The volatile functions that neither wait nor see how far a sequence is.
 const INDEPENDENT: [&str; 9] = [
@@ -236,7 +237,7 @@ impl StatementSession {
         if self.node.coordinator.clock().now().ok().and_then(|now| stored.known_at(now)).is_none() {
             // The node keeps the catalog that this loads.
             let options = TxnOptions { read_only: true, ..TxnOptions::default() };
-            drop(Box::pin(transaction::begin(stored, options)).await?);
+            drop(Box::pin(stored_catalog::begin(stored, options)).await?);
         }
         self.newer_sequence(seen).unwrap_or_else(|| Some(seen.clone())).ok_or_else(|| undefined(id))
     }

@@ -12,16 +12,15 @@ use base::round_trips::RoundTrips;
 use catalog::DescriptorId;
 use datum::Error;
 use parking_lot::Mutex;
-use proto::Notification;
 
 use crate::api::{Severity, Startup};
-use crate::audit::Classes;
+use crate::audit_classes::Classes;
 use crate::cancel::CancelHandle;
 use crate::counters::SessionCounters;
-use crate::node::Node;
 use crate::notify::{Channel, Listening, Mailbox};
 use crate::seldom_used::SeldomUsed;
 use crate::settings::{Identity, RareSettings, Settings};
+use crate::time::to_decimal;
 
 /// What a session is doing, for pg_stat_activity.
 #[derive(Clone, Debug, Default)]
@@ -96,7 +95,7 @@ pub struct SessionShared {
     spare_frame: Mutex<Option<SettingsFrame>>,
     pub sequences: SeldomUsed<SequenceValues>,
     /// The constraints of domains.
-    pub(crate) domains: crate::domains::DomainCache,
+    pub(crate) domains: crate::domain_cache::DomainCache,
     pub notifications: Notifications,
     /// The prepared statements, by name.
     pub prepared: Mutex<BTreeMap<String, Arc<super::ListedStatement>>>,
@@ -112,7 +111,7 @@ pub struct SessionShared {
     pub round_trips: RoundTrips,
     pub routines: RoutineState,
     /// What was seen of its waits for locks.
-    pub watched: crate::incidents::Watched,
+    pub watched: crate::watched::Watched,
     /// The current transaction, or the last one.
     txn: Mutex<Option<TxnId>>,
     /// See [`SessionShared::began`].
@@ -139,7 +138,7 @@ pub struct SessionShared {
     /// It applies the changes of a subscription.
     pub is_subscription: AtomicBool,
     /// The class of an audited change that a nested session has made in the current transaction.
-    pub nested_change: Mutex<Option<crate::audit::Class>>,
+    pub nested_change: Mutex<Option<crate::audit_classes::Class>>,
 }
 
 /// The connection of a session's client.
@@ -167,7 +166,7 @@ pub struct SequenceValues {
 #[derive(Default)]
 pub struct Notifications {
     pub mailbox: Arc<Mailbox>,
-    notification_memory: SeldomUsed<Option<Reservation>>,
+    pub(crate) notification_memory: SeldomUsed<Option<Reservation>>,
     pub listening: SeldomUsed<Listening>,
 }
 
@@ -243,7 +242,7 @@ impl SessionShared {
             frame: Mutex::default(),
             spare_frame: Mutex::default(),
             sequences: SeldomUsed::default(),
-            domains: crate::domains::DomainCache::default(),
+            domains: crate::domain_cache::DomainCache::default(),
             notifications: Notifications::default(),
             prepared: Mutex::default(),
             seeded: Mutex::default(),
@@ -272,27 +271,6 @@ impl SessionShared {
             is_subscription: AtomicBool::new(false),
             nested_change: Mutex::default(),
         }
-    }
-
-    /// A notification from this session on a channel of its database. Its memory counts until the transaction ends.
-    pub fn notification(&self, node: &Node, channel: &str, payload: &str) -> datum::Result<Notification> {
-        let first = || match self.limits.get() {
-            Some(limits) => limits.notify_memory.reservation(),
-            None => node.notify_memory().reservation(),
-        };
-        let bytes = (size_of::<Notification>() + channel.len() + payload.len()) as u64;
-        self.notifications
-            .notification_memory
-            .lock()
-            .get_or_insert_with(first)
-            .grow(bytes)
-            .map_err(crate::error::out_of_memory)?;
-        Ok(Notification {
-            pid: self.pid,
-            database: self.database.0,
-            channel: channel.to_owned(),
-            payload: payload.to_owned(),
-        })
     }
 
     /// Whether its statements may need audit records: it has had an `audit_log`, or has used an audited table.
@@ -532,5 +510,15 @@ impl SessionShared {
     /// SQL's session_user.
     pub fn session_user(&self) -> String {
         self.identity().session.name.clone()
+    }
+
+    /// The token that the session's transactions must reach.
+    pub fn read_after(&self) -> Option<base::Timestamp> {
+        self.rare_settings().read_after
+    }
+
+    /// The value of [`crate::settings::LAST_COMMIT`].
+    pub(super) fn shown_last_commit(&self) -> String {
+        self.last_commit.lock().map(to_decimal).unwrap_or_default()
     }
 }

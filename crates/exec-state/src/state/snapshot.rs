@@ -3,11 +3,15 @@
 use std::sync::atomic::Ordering;
 
 use base::Timestamp;
-use datum::{Datum, Error, Result};
+use datum::datetime::Interval;
+use datum::{Datum, Error, Result, Type};
 
+use super::last_read::LastRead;
 use super::{SessionShared, StatementSession};
 use crate::error::from_txn;
+use crate::job_rows::int8;
 use crate::kv::SharedSnapshot;
+use crate::time::to_numeric;
 
 impl StatementSession {
     /// pg_export_snapshot()
@@ -16,7 +20,7 @@ impl StatementSession {
             self.snapshot.as_ref().ok_or_else(|| Error::unsupported("exporting a snapshot in this place"))?;
         snapshot.only_reads.store(self.only_reads, Ordering::Relaxed);
         snapshot.is_exported.store(true, Ordering::Relaxed);
-        Ok(Datum::text(identifier(show(snapshot))))
+        Ok(Datum::text(crate::time::snapshot_identifier(show(snapshot))))
     }
 
     /// See [`txn::SharedView::note_present`].
@@ -43,6 +47,11 @@ impl StatementSession {
         let after_token = self.shared.read_after().map(|token| crate::time::to_postgres(token.wall) + 1);
         Datum::TimestampTz(after_token.map_or(usual, |after| after.max(usual)))
     }
+
+    /// holdfast_last_read(). A replay gets the same rows, although it has read again.
+    pub(crate) fn last_read(&self) -> Datum {
+        self.recorded.last_read(|| self.shared.last_read.lock().rows())
+    }
 }
 
 impl SessionShared {
@@ -59,14 +68,22 @@ fn show(snapshot: &SharedSnapshot) -> Timestamp {
     snapshot.read_ts()
 }
 
-/// What SET TRANSACTION SNAPSHOT takes for a timestamp.
-pub fn identifier(at: Timestamp) -> String {
-    format!("{:016X}-{:08X}-1", at.wall, at.logical)
-}
-
-/// The timestamp of an exported snapshot, if this is the identifier of one.
-pub fn parse_identifier(name: &str) -> Option<Timestamp> {
-    let (wall, logical) = name.strip_suffix("-1")?.split_once('-')?;
-    let at = Timestamp::new(u64::from_str_radix(wall, 16).ok()?, u32::from_str_radix(logical, 16).ok()?);
-    (identifier(at) == name).then_some(at)
+impl LastRead {
+    /// No row, or one.
+    fn rows(&self) -> Datum {
+        let (read_ts, replicas) = (self.sources.read_ts(), self.sources.replicas());
+        if replicas.is_empty() {
+            return Datum::array(Type::Record, Vec::new());
+        }
+        let micros = (self.ended.saturating_sub(read_ts.wall) / 1000).cast_signed();
+        let fields = vec![
+            to_numeric(read_ts),
+            Datum::Interval(Interval { months: 0, days: 0, micros }),
+            Datum::array(Type::Int8, replicas.iter().map(|(range, _)| int8(range.0)).collect()),
+            Datum::array(Type::Int8, replicas.iter().map(|(_, node)| int8(node.0)).collect()),
+        ];
+        let ids = Type::Array(&Type::Int8);
+        let row = Datum::record(fields, vec![Type::Numeric, Type::Interval, ids, ids]);
+        Datum::array(Type::Record, vec![row])
+    }
 }

@@ -3,8 +3,10 @@
 //! A file is unlinked as soon as it is created, and lives as long as its handle. So no file is left behind if the
 //! process dies.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
+use base::env::Env;
 use base::memory::Reservation;
 use datum::{Error, Result};
 use parking_lot::Mutex;
@@ -13,7 +15,13 @@ use system_views::Counter;
 use super::SessionShared;
 use crate::counters::SessionCounters;
 use crate::error::out_of_memory;
-use crate::node::Node;
+
+/// Where a node keeps its temporary files.
+pub struct TempFiles {
+    pub(crate) env: Env,
+    pub(crate) dir: PathBuf,
+    pub(crate) room: txn::TempRoom,
+}
 
 /// A temporary file that grows at its end. It is created by the first write.
 #[derive(Clone)]
@@ -39,23 +47,23 @@ impl SpillFile {
     pub async fn append(
         &mut self,
         mut bytes: Vec<u8>,
-        node: &Node,
+        files: &TempFiles,
         session: &SessionShared,
         counters: &SessionCounters,
     ) -> Result<()> {
         if bytes.is_empty() {
             return Ok(());
         }
-        if !node.coordinator.settings().temp_room.is_there() {
+        if !files.room.is_there() {
             return Err(io(std::io::ErrorKind::StorageFull.into()));
         }
         self.reserve(bytes.len() as u64, session)?;
         let file = match &self.file {
             Some(file) => file.clone(),
-            None => self.file.insert(Arc::new(create(self.kind, node).await?)).clone(),
+            None => self.file.insert(Arc::new(create(self.kind, files).await?)).clone(),
         };
         let (at, count) = (self.len, bytes.len() as u64);
-        node.env.run_blocking(move || file.write_all_at(&mut bytes, at)).await.map_err(io)?;
+        files.env.run_blocking(move || file.write_all_at(&mut bytes, at)).await.map_err(io)?;
         counters.add(Counter::TempFiles, u64::from(at == 0));
         counters.add(Counter::TempBytes, count);
         self.len += count;
@@ -67,12 +75,12 @@ impl SpillFile {
         session.grow_temp_file(&mut reserved.lock(), bytes)
     }
 
-    pub async fn read(&self, at: u64, count: usize, node: &Node) -> Result<Vec<u8>> {
-        self.read_blocks(vec![(at, count)], node).await
+    pub async fn read(&self, at: u64, count: usize, files: &TempFiles) -> Result<Vec<u8>> {
+        self.read_blocks(vec![(at, count)], files).await
     }
 
     /// The bytes of several blocks, each given by its position and its length.
-    pub async fn read_blocks(&self, blocks: Vec<(u64, usize)>, node: &Node) -> Result<Vec<u8>> {
+    pub async fn read_blocks(&self, blocks: Vec<(u64, usize)>, files: &TempFiles) -> Result<Vec<u8>> {
         let file = self.file.clone().ok_or_else(corrupt)?;
         let read = move || -> std::io::Result<Vec<u8>> {
             let (mut bytes, mut done) = (vec![0; blocks.iter().map(|(_, count)| count).sum()], 0);
@@ -82,7 +90,7 @@ impl SpillFile {
             }
             Ok(bytes)
         };
-        node.env.run_blocking(read).await.map_err(io)
+        files.env.run_blocking(read).await.map_err(io)
     }
 }
 
@@ -108,12 +116,12 @@ impl SessionShared {
 }
 
 /// Creates a temporary file, and unlinks it.
-async fn create(kind: &str, node: &Node) -> Result<txn::TempFile> {
-    let dir = node.config.temp_dir.clone();
-    let name = format!("{kind}-{:032x}", node.env.rng().next_u128());
-    let room = node.coordinator.settings().temp_room.clone();
+async fn create(kind: &str, files: &TempFiles) -> Result<txn::TempFile> {
+    let dir = files.dir.clone();
+    let name = format!("{kind}-{:032x}", files.env.rng().next_u128());
+    let room = files.room.clone();
     let create = move || std::fs::create_dir_all(&dir).and_then(|()| room.create(&dir.join(name)));
-    node.env.run_blocking(create).await.map_err(io)
+    files.env.run_blocking(create).await.map_err(io)
 }
 
 fn io(error: std::io::Error) -> Error {

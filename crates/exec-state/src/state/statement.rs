@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use advisory_locks::Call;
 use catalog::access::{Privileges, Rights};
-use catalog::{DescriptorId, SessionCatalog};
+use catalog::{DescriptorId, SessionCatalog, TableDescriptor};
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
 use datum::{Datum, Error, FormatSettings, Result, Type};
@@ -63,7 +63,7 @@ pub enum AsyncOperation {
     /// pg_stat_statements_reset, at all nodes.
     ResetStatements(StatementKey),
     /// holdfast_pin_plan, holdfast_unpin_plan.
-    ChangePin(crate::plan_pins::PinChange),
+    ChangePin(crate::state::pin_calls::PinChange),
     /// Sizes, counters or locks of all nodes.
     Measure(Measurement),
     /// pg_stat_reset, or the reset of one relation's counters, at all nodes.
@@ -319,7 +319,7 @@ impl StatementSession {
     }
 
     pub(crate) fn notify(&self, channel: &str, payload: &str) -> Result<()> {
-        let notification = self.shared.notification(&self.node, channel, payload)?;
+        let notification = self.node.notification(&self.shared, channel, payload)?;
         self.notifications.lock().push(notification);
         Ok(())
     }
@@ -392,5 +392,21 @@ impl StatementSession {
             self.note_current_value(id, value)?;
         }
         Ok(value)
+    }
+
+    /// The same statement with the privileges of a table's owner. Names keep their meaning. `None` if the owner is its
+    /// role already, or is not a role.
+    pub fn of_owner(&self, table: &TableDescriptor) -> Option<StatementSession> {
+        let owner =
+            self.catalog.snapshot.role(&table.owner).filter(|owner| owner.id != self.rights.user.role.id)?;
+        let mut rights = (*self.rights).clone();
+        rights.user = self.rights.of(owner.id);
+        let mut copy = self.for_dry_run();
+        copy.is_dry_run = self.is_dry_run;
+        copy.join_transaction_of(self);
+        copy.recorded = self.recorded.clone();
+        copy.user = owner.name.clone();
+        copy.rights = Arc::new(rights);
+        Some(copy)
     }
 }

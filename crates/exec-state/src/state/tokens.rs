@@ -5,28 +5,11 @@ use base::Timestamp;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
-use super::SessionShared;
 use crate::error::from_txn;
 use crate::node::Node;
 use crate::planted::{self, Bug};
 use crate::settings::READ_AFTER;
 use crate::time::{from_decimal, to_decimal};
-
-/// The setting that shows the session's token. [`Settings`](crate::settings::Settings) does not hold its value, so a
-/// commit keeps the plans, and a rollback keeps the value.
-pub const LAST_COMMIT: &str = "last_commit_timestamp";
-
-impl SessionShared {
-    /// The token that the session's transactions must reach.
-    pub fn read_after(&self) -> Option<Timestamp> {
-        self.rare_settings().read_after
-    }
-
-    /// The value of [`LAST_COMMIT`].
-    pub(super) fn shown_last_commit(&self) -> String {
-        self.last_commit.lock().map(to_decimal).unwrap_or_default()
-    }
-}
 
 /// Whether no node can have given out a timestamp yet. One that is less far ahead may come from a faster clock.
 pub fn is_in_future(node: &Node, at: Timestamp) -> bool {

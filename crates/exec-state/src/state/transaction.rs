@@ -6,7 +6,7 @@ use base::Timestamp;
 use base::map::HashSet;
 use catalog::{DescriptorId, Snapshot};
 use datum::{Error, Result};
-use txn::{FailureKind, FirstAttempt, Pin, RetryPolicy, Transaction, TxnOptions};
+use txn::{FirstAttempt, Pin, Transaction, TxnOptions};
 
 use super::dependence::Dependences;
 use super::effects::Effects;
@@ -17,7 +17,7 @@ use super::statement_order::StatementOrder;
 use crate::error::from_commit;
 use crate::kv::{Postponed, Reads, RowLocks, SharedSnapshot, SnapshotNotes, Writes};
 use crate::node::Node;
-use crate::stored_catalog::StoredCatalog;
+use crate::stored_catalog::{self, StoredCatalog};
 use crate::table_usage::TableUsage;
 
 /// The timestamp at which a transaction reads.
@@ -78,48 +78,6 @@ pub struct TableLockNotes {
     pub is_last_statement: bool,
 }
 
-/// How often a transaction is begun that meets a conflict before its first statement.
-const BEGIN_MAX: u32 = 10;
-
-/// Begins a transaction, and loads the catalog as of its snapshot.
-pub async fn begin(stored: &StoredCatalog, options: TxnOptions) -> Result<(Transaction, Arc<Snapshot>)> {
-    begin_with(stored, options, false).await
-}
-
-/// The same with exactly the temporary tables of that time, which costs a request.
-pub(crate) async fn begin_exactly(
-    stored: &StoredCatalog,
-    options: TxnOptions,
-) -> Result<(Transaction, Arc<Snapshot>)> {
-    begin_with(stored, options, true).await
-}
-
-async fn begin_with(
-    stored: &StoredCatalog,
-    options: TxnOptions,
-    is_exact: bool,
-) -> Result<(Transaction, Arc<Snapshot>)> {
-    let is_present = options.read_at.or(options.stay_at).is_none();
-    let mut attempts = stored.coordinator().attempts(RetryPolicy::at_once(BEGIN_MAX));
-    loop {
-        let connections = stored.coordinator().connections();
-        let mut txn = stored.coordinator().wait_begin(options.clone()).await?;
-        txn.begin_statement()?;
-        let found = if is_exact { stored.exactly_at(&mut txn).await } else { stored.at(&mut txn).await };
-        let failure = match &found {
-            Err(error) => FailureKind::from(error),
-            // The other nodes may have given this one up, and then its snapshot may lie below a commit that has waited (G1).
-            Ok(_) if is_present && stored.coordinator().connections() != connections => {
-                FailureKind::Conflict(None)
-            }
-            Ok(_) => return Ok((txn, found?)),
-        };
-        if !attempts.retry_after(failure).await {
-            return Ok((txn, found?));
-        }
-    }
-}
-
 impl Tx {
     /// Begins a transaction and takes its snapshot. `first`: data of the first attempt, if this is a retry.
     pub async fn begin(
@@ -135,7 +93,7 @@ impl Tx {
             ReadsAt::Shown(at) => (None, Some(at)),
         };
         let options = TxnOptions { first_attempt: first, read_at, stay_at, memory, ..TxnOptions::default() };
-        let (txn, catalog) = begin(stored, options).await?;
+        let (txn, catalog) = stored_catalog::begin(stored, options).await?;
         Ok(Tx::new(txn, catalog, stored))
     }
 

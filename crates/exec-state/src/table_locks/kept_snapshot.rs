@@ -18,7 +18,7 @@ impl Locker<'_> {
             let owner = self.shared.table_locks.owner();
             let free_ts = loop {
                 let (present, catalog) =
-                    crate::state::transaction::begin(&self.node.catalog, TxnOptions::default()).await?;
+                    crate::stored_catalog::begin(&self.node.catalog, TxnOptions::default()).await?;
                 let read_ts = present.snapshot_ts();
                 let standing = self.node.barriers.at(catalog.shared_version, read_ts).await?;
                 let stopped = locks.iter().find_map(|&(table, mode)| {

@@ -10,7 +10,8 @@ use txn::TxnOptions;
 
 use super::{Locker, WeakLocks, barriers, is_shared, needs_guard};
 use crate::planted::{self, Bug};
-use crate::state::{Dependence, SessionShared, Tx, transaction};
+use crate::state::{Dependence, SessionShared, Tx};
+use crate::stored_catalog;
 
 /// Whether a statement can use this descriptor without [`Locker::lock_late`]. `mode` is ROW SHARE or ROW EXCLUSIVE.
 pub fn is_locked(table: &TableDescriptor, mode: Mode, shared: &SessionShared, tx: &Tx) -> bool {
@@ -82,7 +83,7 @@ impl Locker<'_> {
         if !open.is_empty() {
             self.guard_in_present(&open, options).await?;
         }
-        let (_, present) = transaction::begin(&self.node.catalog, TxnOptions::default()).await?;
+        let (_, present) = stored_catalog::begin(&self.node.catalog, TxnOptions::default()).await?;
         let known = self.tx.committed_catalog();
         let has_changed = |table: DescriptorId| version_in(known, table) != version_in(&present, table);
         if !weak.locks.iter().any(|(table, _)| has_changed(DescriptorId(*table))) {

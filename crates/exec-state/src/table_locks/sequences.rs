@@ -7,7 +7,7 @@ use table_locks::{Fence, Mode, Wait};
 use txn::TxnOptions;
 
 use super::Locker;
-use crate::state::transaction;
+use crate::stored_catalog;
 
 impl Locker<'_> {
     /// Waits for the lock that nextval and setval need. Then the node knows what its last holder has committed.
@@ -20,7 +20,7 @@ impl Locker<'_> {
         let owner = self.shared.table_locks.owner();
         loop {
             let options = TxnOptions { read_only: true, ..TxnOptions::default() };
-            let (txn, catalog) = transaction::begin(&self.node.catalog, options).await?;
+            let (txn, catalog) = stored_catalog::begin(&self.node.catalog, options).await?;
             let read_ts = txn.snapshot_ts();
             drop(txn);
             let standing = self.node.barriers.at(catalog.shared_version, read_ts).await?;

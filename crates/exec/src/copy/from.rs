@@ -111,7 +111,7 @@ impl Session {
                     skipped.skip(error, lines.row.len(), &lines.names, &lines.reader, &cx)?;
                     let has_many_notices = session.shared.notices.lock().should_spill();
                     if has_many_notices {
-                        Box::pin(session.shared.spill_notices(cx.node, &memory)).await?;
+                        Box::pin(session.shared.spill_notices(&cx.node.temp_files, &memory)).await?;
                     }
                     continue;
                 }

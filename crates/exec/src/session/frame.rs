@@ -659,7 +659,7 @@ impl<'a> Frame<'a> {
         let shared = self.session.shared.clone();
         let node = self.session.node.clone();
         let memory = self.session.memory.clone();
-        shared.spill_notices(&node, &memory).await
+        shared.spill_notices(&node.temp_files, &memory).await
     }
 
     /// Returns an error if the statement was cancelled, and yields to other tasks from time to time.

@@ -850,7 +850,7 @@ impl Session {
             sink.tell(&notice);
         }
         if let Some(notices) = self.shared.take_notices() {
-            Box::pin(notices.send(&self.node, sink)).await;
+            Box::pin(notices.send(&self.node.temp_files, sink)).await;
         }
         let generation = self.shared.settings_generation();
         if generation != self.reported.0 {

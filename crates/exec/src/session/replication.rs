@@ -2,7 +2,8 @@
 
 use base::Timestamp;
 use datum::Result;
-use exec_state::publisher::{Caller, snapshot_identifier};
+use exec_state::publisher::Caller;
+use exec_state::time::snapshot_identifier;
 use proto::BoxFuture;
 use sql::StatementKind;
 

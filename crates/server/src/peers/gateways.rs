@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use advisory_locks::{Announcement, Usage};
 use base::{NodeId, Timestamp};
-use exec::blocking::BusySession;
-use exec::counters::{CounterFilter, NodeCounters};
+use exec::blocking::{BusySession, NodeLocks};
 use exec::jobs::Job;
-use exec::locks::NodeLocks;
 use exec::notify::{CommitGuard, Outgoing};
 use exec::plan_pins::OutlineAnswer;
 use exec::running_ids::{IdReport, IdStatus};
 use exec::sequence::{NoReply, Reply, Request, SequencePeers};
 use exec::statement_stats::{StatementKey, StatementReport};
+use exec::totals::{CounterFilter, NodeCounters};
 use exec::{CopyStatus, Gathered, IndexBuild};
 use futures::future::join_all;
 use parking_lot::Mutex;

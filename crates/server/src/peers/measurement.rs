@@ -1,10 +1,10 @@
 //! [`Measurement`]: questions to other nodes about sizes, counters and locks, for the views of statistics.
 
 use base::{GroupId, RangeId, Span, Timestamp};
-use exec::counters::{CounterFilter, NodeCounters};
-use exec::locks::NodeLocks;
+use exec::blocking::NodeLocks;
 use exec::plan_pins::OutlineAnswer;
 use exec::running_ids::{IdReport, IdStatus};
+use exec::totals::{CounterFilter, NodeCounters};
 use exec::{CopyStatus, IndexBuild};
 
 use super::ask::{calls, retired};

@@ -100,8 +100,8 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<server::peers::inspection::NodeFacts>(recorded, "node-answer");
     check::<Result<server::repair::RangeReport, String>>(recorded, "check-answer");
     check::<Result<replica::Chunk, replica::CheckError>>(recorded, "checksum-answer");
-    check::<exec::counters::NodeCounters>(recorded, "counters-answer");
-    check::<exec::locks::NodeLocks>(recorded, "locks-answer");
+    check::<exec::totals::NodeCounters>(recorded, "counters-answer");
+    check::<exec::blocking::NodeLocks>(recorded, "locks-answer");
     check::<Vec<exec::IndexBuild>>(recorded, "builds-answer");
     check::<Result<external_storage::folder::Piece, external_storage::Error>>(recorded, "piece-answer");
     check::<Result<(Vec<external_storage::Entry>, bool), external_storage::Error>>(recorded, "list-answer");

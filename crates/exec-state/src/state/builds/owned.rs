@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ::jobs::{JobId, Jobs};
+use base::env::Env;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -12,7 +13,6 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::records::Details;
-use crate::node::Node;
 
 /// How often a session tells its job that it is alive.
 const ATTEND_EVERY: Duration = Duration::from_secs(1);
@@ -32,9 +32,15 @@ pub struct OwnedJob {
 }
 
 impl OwnedJob {
-    pub fn new(node: &Node, id: JobId, details: Arc<Details>, is_inherited: bool) -> Arc<OwnedJob> {
+    pub fn new(
+        env: &Env,
+        jobs: &Arc<Jobs>,
+        id: JobId,
+        details: Arc<Details>,
+        is_inherited: bool,
+    ) -> Arc<OwnedJob> {
         let (ends_with_session, receiver) = watch::channel(!details.origin.is_alone);
-        let attending = node.env.spawn("build partner", attend(node.durable_jobs.clone(), id, receiver));
+        let attending = env.spawn("build partner", attend(jobs.clone(), id, receiver));
         let (began, attending) = (Instant::now(), Mutex::new(Some(attending)));
         Arc::new(OwnedJob { id, details, is_inherited, began, ends_with_session, attending })
     }

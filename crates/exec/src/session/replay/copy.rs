@@ -65,7 +65,7 @@ impl Session {
         let mut null = NullSink;
         let mut recorder = Recorder::new(&mut null, self.node.digest_key);
         let notices = self.shared.notices.lock().clone();
-        notices.send(&self.node, &mut recorder).await;
+        notices.send(&self.node.temp_files, &mut recorder).await;
         recorder.finish(completion)
     }
 

@@ -484,7 +484,7 @@ impl Session {
             }
         };
         if let Some(notices) = self.shared.take_notices() {
-            Box::pin(notices.send(&self.node, &mut recorder)).await;
+            Box::pin(notices.send(&self.node.temp_files, &mut recorder)).await;
         }
         if let Err(error) = &result
             && (is_retryable(error) || is_outside(error))

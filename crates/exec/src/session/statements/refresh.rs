@@ -52,7 +52,12 @@ impl Session {
     ) -> Result<()> {
         let ddl = self.ddl_context(statement, params.clone()).await?;
         ddl.rights().require_maintainer(refresh.view.id)?;
-        let _owner = FixedRole::owner_of(&refresh.view, &ddl.state.session).restricted();
+        let _owner = FixedRole::owner_of(
+            &refresh.view,
+            &ddl.state.session.shared,
+            &ddl.state.session.catalog.snapshot,
+        )
+        .restricted();
         drop(ddl);
         let past = match self.refreshes_beside_writers(refresh).await? {
             true => self.fix_sources(refresh).await?,

@@ -212,7 +212,7 @@ impl Session {
                 }
                 Statement::Notify { channel, payload } => {
                     self.ensure_tx().await?;
-                    let notification = self.shared.notification(&self.node, channel, payload)?;
+                    let notification = self.node.notification(&self.shared, channel, payload)?;
                     if let Some(tx) = &mut self.tx {
                         tx.effects.notifications.push(notification);
                     }

@@ -17,7 +17,8 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::api::Severity;
 use exec_state::planted::{self, Bug};
-use exec_state::state::tokens::{LAST_COMMIT, before_token, wait_for_token};
+use exec_state::settings::LAST_COMMIT;
+use exec_state::state::tokens::{before_token, wait_for_token};
 
 use crate::session::Session;
 

@@ -242,7 +242,7 @@ impl Session {
     /// XS3: returns 40001 if pg_current_snapshot() may have reported that the transaction with this id had ended.
     async fn guard_transaction_id(&mut self, id: u64) -> Result<()> {
         let Some(tx) = self.tx.as_mut().filter(|tx| tx.txn().has_writes()) else { return Ok(()) };
-        if self.node.guard_id(id, tx).await? {
+        if self.node.guard_id(id, tx.for_commit()).await? {
             return Ok(());
         }
         // It may have locked the catalog's version, which a change of the roll needs.

@@ -8,8 +8,8 @@
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::state::Tx;
-use exec_state::state::snapshot::parse_identifier;
 use exec_state::state::tokens::is_in_future;
+use exec_state::time::parse_snapshot_identifier;
 
 use crate::session::Session;
 
@@ -19,7 +19,9 @@ impl Session {
         let invalid = || {
             Error::new(sqlstate::INVALID_PARAMETER_VALUE, format!("invalid snapshot identifier: \"{name}\""))
         };
-        let at = parse_identifier(name).filter(|at| !is_in_future(&self.node, *at)).ok_or_else(invalid)?;
+        let at = parse_snapshot_identifier(name)
+            .filter(|at| !is_in_future(&self.node, *at))
+            .ok_or_else(invalid)?;
         self.leave_present("SET TRANSACTION SNAPSHOT must be called before any query")?;
         self.read_at = Some(at);
         *self.shared.imported.lock() = Some((at, self.shared.began()));
