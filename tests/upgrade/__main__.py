@@ -1,20 +1,25 @@
-"""Upgrades three real nodes one by one, while clients transfer money through all of them.
+"""Upgrades three real nodes, while clients transfer money through all of them.
 
     cargo xtask upgrade-test OLD_BINARY
     python -m upgrade OLD_BINARY NEW_BINARY
 
-The old binary creates the cluster. The nodes are upgraded with `--hold-version`, go back, and are upgraded for good.
-An old binary with the new cluster version needs no `--hold-version`.
-No acknowledged transfer may be lost, and no statement may fail, except with 57P01 at a node that stops.
+The old binary creates the cluster. No acknowledged transfer may be lost, and no statement may fail, except with 57P01 at
+a node that stops.
 
-From 0.3.0 on, a slot, a subscription, a changefeed, a backup schedule, row TTL and schema changes run all the time.
-They are checked after each restart. From 0.4.0 on, so are:
+From 0.5.0 on, the nodes are upgraded one by one with `--hold-version`, go back, and are upgraded for good. An old binary
+with the new cluster version needs no `--hold-version`. These run all the time, and are checked after each restart:
+
+- a slot, a subscription, a changefeed, a backup schedule, row TTL and schema changes;
+- a database in three regions, with clients in each;
+- indexes on letters that Unicode 18 has changed, and on the operators of a domain.
+
+An older cluster is upgraded by a full stop. While the third node runs the old binary, the other two must wait for it
+without a change to their directories, on which the old binary must run again.
+
+From 0.4.0 on, both ways also check:
 
 - a sequence: it repeats no value, and is in order after the upgrade;
-- a database in three regions, with clients in each;
 - views of both binaries: they give the same rows at all nodes, and keep their meaning after the upgrade.
-
-From 0.5.0 on, so are indexes on letters that Unicode 18 has changed, and on the operators of a domain.
 """
 
 import contextlib
@@ -25,7 +30,7 @@ import tempfile
 
 import harness
 
-from .run import Run
+from .run import OLDEST_VERSION, Run
 
 
 def main() -> None:
@@ -40,6 +45,9 @@ def main() -> None:
         run.create(cleanup)
         if run.has_new_version():
             run.replace_within_version()
+        elif run.old_version < OLDEST_VERSION:
+            run.upgrade_by_full_stop()
+            run.old_binary_is_kept_out()
         else:
             run.upgrade()
             run.old_binary_is_kept_out()

@@ -1,6 +1,8 @@
 """The order in which the nodes change their binaries, and what must hold after each step."""
 
 import contextlib
+import hashlib
+import pathlib
 import re
 import shutil
 import time
@@ -20,24 +22,26 @@ from .migrations import Migrations
 from .regions import REGIONS, Regions
 from .tickets import Tickets
 from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
-from .views import CHOICES_FROM, Views
+from .views import Views
 
 # The cluster version of the new binary.
 NEW_VERSION = 9
-# Statements, by the cluster version that they need.
-FEATURES = {
-    7: "ALTER DATABASE holdfast SET tcp_user_timeout = 60000",
-    8: "ALTER DATABASE holdfast SET default_with_oids = false",
-    9: "CREATE TABLE checked (a int CHECK (tableoid <> 0))",
-}
+# The oldest one at which it runs. An older cluster is upgraded by a full stop.
+OLDEST_VERSION = 8
+# A statement that needs the new version.
+FEATURE = "CREATE TABLE checked (a int CHECK (tableoid <> 0))"
 # A new node that stops must get along with old leaders.
 KEEP_QUORUM = ("--drain-quorum-timeout", "1h")
 # The planner of placement calls all nodes once in this many seconds.
 PLAN_EVERY = 5
-# The first cluster version with jobs and streams.
-JOBS_VERSION = 6
-# The first one with regions, and with the setting `compatibility`.
+# The first cluster version with the setting `compatibility`.
 COMPATIBILITY_VERSION = 7
+
+
+def checksums(directory: pathlib.Path) -> dict[pathlib.Path, tuple[int, str]]:
+    """The mode of each entry below a directory, and the checksum of each file."""
+    return {path: (path.stat().st_mode, hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else "")
+            for path in [directory, *directory.rglob("*")]}
 
 
 class Run:
@@ -75,7 +79,7 @@ class Run:
             self.old_version = int(found[1])
         self.database.run(f"{SCHEMA}; INSERT INTO account SELECT i, 0 FROM generate_series(0, {ACCOUNTS - 1}) i")
         self.database.run(SPLIT)
-        if self.old_version >= JOBS_VERSION:
+        if self.old_version >= OLDEST_VERSION:
             self.migrations = Migrations(self.database, self.members)
             self.activities = [
                 self.migrations,
@@ -83,15 +87,11 @@ class Run:
                 Changefeed(self.database, cleanup.enter_context(serving(Webhook()))),
                 Expiry(self.database),
                 Backups(self.database, self.external),
+                Regions(self.database, self.members),
+                Indexes(self.database, self.members),
             ]
         if self.old_version >= COMPATIBILITY_VERSION:
-            self.activities += [
-                Tickets(self.database, self.members),
-                Regions(self.database, self.members),
-                Views(self.database, self.members, self.old_version),
-            ]
-        if self.old_version >= CHOICES_FROM:
-            self.activities.append(Indexes(self.database, self.members))
+            self.activities += [Tickets(self.database, self.members), Views(self.database, self.members, self.old_version)]
         for client in self.clients:
             client.start()
         print("beside the transfers:", ", ".join(type(activity).__name__.lower() for activity in self.activities) or "nothing", flush=True)
@@ -102,7 +102,6 @@ class Run:
         counts, end = [len(client.acknowledged) for client in self.clients], time.monotonic() + seconds
         for node in self.members:
             self.wait_until_whole(node)
-            node.command(self.new, "status")
         for activity in self.activities:
             activity.check(restarted)
         self.check_jobs(restarted)
@@ -127,7 +126,11 @@ class Run:
             yield
 
     def wait_until_whole(self, node: Member) -> None:
-        wait("all nodes are live", lambda: all("silent" not in node.command(binary, "ls") for binary in (self.old, self.new)))
+        # The commands of the new binary need a node of version 8.
+        binaries = [self.old] if node.node.binary == self.old and self.old_version < OLDEST_VERSION else [self.old, self.new]
+        wait("all nodes are live", lambda: all("silent" not in node.command(binary, "ls") for binary in binaries))
+        if self.new in binaries:
+            node.command(self.new, "status")
         wait("all ranges are whole", lambda: all("target" in row.values() for row in node.query("SHOW RANGES")))
 
     def replace(self, number: int, binary: str, *options: str, seconds: float = 0) -> None:
@@ -141,17 +144,11 @@ class Run:
         status = node.command(self.new, "status")
         assert f"cluster version {self.old_version}\n" in status and why in status, status
         assert f"holdfast_cluster_version {self.old_version}\n" in node.metrics()
-        if self.old_version == 4:
-            assert "needs cluster version" in node.command(self.new, "decommission", "1", status=1)
         node.query("SHOW RANGE LOG")
         node.query("SHOW HOT RANGES")
-        for version, statement in FEATURES.items():
-            try:
-                node.query(statement)
-            except psycopg.errors.ObjectNotInPrerequisiteState:
-                assert version > self.old_version, f"{statement} was refused"
-            else:
-                assert version <= self.old_version, f"{statement} was accepted"
+        with contextlib.suppress(psycopg.errors.ObjectNotInPrerequisiteState):
+            node.query(FEATURE)
+            raise AssertionError(f"{FEATURE} was accepted")
 
     def change_schema_through_both(self) -> None:
         """Schema changes and splits while the first node is new and the third is old."""
@@ -194,8 +191,6 @@ class Run:
         with self.migrating(0):
             self.replace(0, self.new, "--hold-version", str(self.old_version), *KEEP_QUORUM)
             self.is_held(first, f"its binary has version {self.old_version}")
-            if self.old_version == 4:
-                assert "older version" in second.command(self.new, "decommission", "1", status=1)
             self.replace(1, self.new, *KEEP_QUORUM)
             self.replace(2, self.new)
         self.is_held(third, "--hold-version")
@@ -215,11 +210,64 @@ class Run:
             third.start(self.new)
             third.wait_until_ready()
             wait("the new version", self.has_new_version)
-            for statement in FEATURES.values():
-                first.query(statement)
+            first.query(FEATURE)
             self.serves(third, "the cluster has the new version")
         wait("a Raft group with several ranges", lambda: self.largest_raft_group() > 1)
         self.serves(first, "ranges of the old binary share a Raft group")
+
+    def upgrade_by_full_stop(self) -> None:
+        first, second, third = self.members
+        self.stop_clients()
+        assert first.node.stop() == 0
+        for member in (second, third):
+            member.node.kill()
+        before = [checksums(member.node.directory) for member in (first, second)]
+        third.start(self.old)
+        self.wait_for_third()
+        for member in (first, second):
+            assert member.node.get("/healthz") == "ok\n" and not member.is_ready()
+            assert member.node.stop() == 0
+        assert [checksums(member.node.directory) for member in (first, second)] == before, "a directory has changed"
+        print("two nodes have waited for the third, and have not changed their directories", flush=True)
+        for member in (first, second):
+            member.start(self.old)
+        self.resume_clients(first, "the old binary runs on them again")
+
+        self.stop_clients()
+        for member in (first, second):
+            member.node.kill()
+        self.wait_for_third()
+        third.node.kill()
+        shutil.copytree(third.node.directory, self.backup)
+        third.start(self.new)
+        for member in self.members:
+            member.wait_until_ready()
+        wait("the new version", self.has_new_version)
+        first.query(FEATURE)
+        self.resume_clients(third, "the cluster has the new version")
+
+    def wait_for_third(self) -> None:
+        """Starts the first two nodes with the new binary, while the third runs the old one."""
+        *others, third = self.members
+        awaited = f"waits for node {third.node.id} at {third.node.rpc_addr}: it runs an old binary".encode()
+        logged = [member.log.stat().st_size for member in others]
+        for member in others:
+            member.start(self.new)
+        wait("the logs name the third node", lambda: all(awaited in member.log.read_bytes()[at:] for member, at in zip(others, logged)))
+
+    def stop_clients(self) -> None:
+        for client in self.clients:
+            client.over.set()
+            client.join()
+            assert not client.errors, client.errors
+
+    def resume_clients(self, restarted: Member, step: str) -> None:
+        for member in self.members:
+            member.wait_until_ready()
+        self.clients = [client.successor() for client in self.clients]
+        for client in self.clients:
+            client.start()
+        self.serves(restarted, step)
 
     def largest_raft_group(self) -> int:
         groups = [row["raft_group"] for row in self.members[0].query("SHOW RANGES FROM TABLE account WITH DETAILS")]
@@ -252,10 +300,7 @@ class Run:
         self.serves(member, "the old binary was kept out")
 
     def check(self) -> None:
-        for client in self.clients:
-            client.over.set()
-            client.join()
-            assert not client.errors, client.errors
+        self.stop_clients()
         for activity in self.activities:
             activity.finish()
         status, said = holdfast("debug", "check", "--rpc-addr", self.members[0].node.rpc_addr, binary=self.new)

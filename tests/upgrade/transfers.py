@@ -47,6 +47,12 @@ class Client(threading.Thread):
         self.longest = 0.0
         self.over = threading.Event()
 
+    def successor(self) -> "Client":
+        """A client that goes on where this one has ended."""
+        other = Client(self.node, 0)
+        other.chance, other.next_id, other.acknowledged = self.chance, self.next_id, self.acknowledged
+        return other
+
     def run(self) -> None:
         while not self.over.is_set():
             starts, was_stopping = self.node.starts, self.node.stopping

@@ -70,7 +70,7 @@ cargo xtask COMMAND
   capacity [--release | --binary PATH] [--workloads A,B] [--nodes 3,6,9] [--plot FILE]
                 throughput of a cluster that grows under load; needs root, to limit the CPU time of each node
   upgrade-test OLD [--release | --binary PATH]
-                upgrade three real nodes under load, one by one, from the binary OLD to this version
+                upgrade three real nodes under load from the binary OLD to this version
   build [--measure]
                 build the release binary, or the build for measuring, and print its path
   train [--binary PATH] [--seconds N]

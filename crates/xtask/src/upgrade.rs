@@ -1,4 +1,4 @@
-//! `cargo xtask upgrade-test OLD`: a rolling upgrade of real nodes (`tests/upgrade`).
+//! `cargo xtask upgrade-test OLD`: an upgrade of real nodes (`tests/upgrade`).
 
 use std::process::Command;
 
