@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::metrics::FloatGauge;
-use base::{Key, Timestamp};
+use base::{ Timestamp};
 use bytes::Bytes;
 use proto::BoxFuture;
 use tokio_util::sync::CancellationToken;
@@ -130,24 +130,6 @@ impl PieceRun {
     /// Says how far the piece is, from 0 to 1. It costs no message.
     pub fn report(&self, fraction: f64) {
         self.fraction.set(fraction.clamp(0.0, 1.0));
-    }
-
-    /// Writes values in one transaction, which commits only while this attempt has the claim. A full disk pauses the job.
-    ///
-    /// # Errors
-    /// If the claim is gone, or the cluster does not take the writes.
-    pub async fn write(&self, writes: &[(Key, Bytes)]) -> Result<()> {
-        let context = (self, writes);
-        let writing = self.jobs.transact(&context, |txn, &(run, writes)| {
-            Box::pin(async move {
-                held_piece(txn, run.piece, run.holder).await?;
-                writes.iter().try_for_each(|(key, value)| txn.put(key.clone(), value.clone()))
-            })
-        });
-        match writing.await {
-            Ok(()) => Ok(()),
-            Err(error) => Err(self.write_failed(error).await),
-        }
     }
 
     /// Stops a loader once this attempt has lost the claim. All attempts of the piece must load the same keys (IN3).

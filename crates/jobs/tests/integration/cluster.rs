@@ -44,8 +44,7 @@ pub struct Script {
 }
 
 struct Writer {
-    node: u64,
-    script: Arc<Script>,
+    node: u64, coordinator: Arc<Coordinator>, script: Arc<Script>,
 }
 
 impl jobs::Worker for Writer {
@@ -68,7 +67,12 @@ impl jobs::Worker for Writer {
             self.script.permits.acquire().await.unwrap().forget();
             let error = self.script.errors.lock().pop();
             error.map_or(Ok(()), Err)?;
-            piece.write(&[(Key::new(vec![3, piece.input()[0]]), vec![self.node as u8].into())]).await?;
+            piece.load_guard().check().await?;
+            let writing = self.coordinator.run(TxnOptions::default(), |txn| {
+                let written = txn.put(Key::new(vec![3, piece.input()[0]]), vec![self.node as u8].into());
+                Box::pin(async move { written })
+            });
+            writing.await?;
             Ok(piece.input().clone())
         })
     }
@@ -193,9 +197,9 @@ impl Cluster {
             (jobs, coordinator)
         };
         let start = |id| {
-            let writer = Arc::new(Writer { node: id, script: script.clone() });
+            let (jobs, coordinator) = node(id); let writer = Arc::new(Writer { node: id, coordinator, script: script.clone() });
             let kinds = Kinds { workers: vec![(KIND, writer.clone())], planners: vec![(KIND, writer)] };
-            Some(AbortOnDropHandle::new(tokio::spawn(node(id).0.work(kinds))))
+            Some(AbortOnDropHandle::new(tokio::spawn(jobs.work(kinds))))
         };
         let runners = (1..=3).map(start).collect();
         let (gateway, coordinator) = node(4);

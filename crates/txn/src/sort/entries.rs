@@ -1,8 +1,6 @@
 //! [`Entries`]: a list of keys and values in one buffer.
 
-use base::Key;
 use base::key::common_length;
-use bytes::Bytes;
 
 /// A list of keys and values that needs no allocation for each of them.
 #[derive(Default)]
@@ -64,19 +62,6 @@ impl Entries {
     /// Whether each key is greater than the one before it.
     pub fn is_ascending(&self) -> bool {
         self.slots.is_sorted_by(|a, b| self.key(a) < self.key(b))
-    }
-
-    /// The entries as slices of the one buffer.
-    pub fn into_pairs(self) -> Vec<(Key, Bytes)> {
-        let bytes = Bytes::from(self.bytes);
-        let pair = |slot: Slot| {
-            let value_at = slot.at + slot.key_len as usize;
-            (
-                Key::from(bytes.slice(slot.at..value_at)),
-                bytes.slice(value_at..value_at + slot.value_len as usize),
-            )
-        };
-        self.slots.into_iter().map(pair).collect()
     }
 
     /// The memory that the list takes while it is sorted.
