@@ -97,7 +97,7 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
             });
         }
         Descriptor::Sequence(d) => {
-            // Nodes of the first release know only the first kind.
+            // The first release wrote only the first kind.
             if d.counter == d.id {
                 w.byte(4);
             } else {
@@ -118,7 +118,7 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
                 w.id(*table);
                 w.uint(u64::from(*column));
             });
-            // Nodes before cluster version 8 refuse further bytes.
+            // Further bytes exist since cluster version 8.
             if d.is_ordered {
                 w.flag(true);
             }
@@ -128,7 +128,7 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
             w.routine(d);
         }
         Descriptor::Role(d) => {
-            // Nodes of the first release know only the first kind.
+            // The first release wrote only the first kind.
             let is_plain = d.password.is_none() && d.admin_of.is_empty() && d.memberships.is_empty();
             w.byte(if is_plain { 5 } else { 13 });
             w.role(d);
@@ -317,7 +317,7 @@ fn decode_unmarked(bytes: &[u8]) -> Result<Descriptor> {
 pub fn encode_statistics(statistics: &TableStatistics) -> Result<Vec<u8>> {
     let mut w = Writer::new(VERSION);
     w.counts(statistics);
-    // The first release has neither a time nor distributions, and refuses further bytes.
+    // The first release has neither a time nor distributions.
     if statistics.taken > 0 || !statistics.distributions.is_empty() || !statistics.extended.is_empty() {
         w.uint(statistics.taken);
     }

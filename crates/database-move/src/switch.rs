@@ -97,7 +97,7 @@ async fn prepare_way_back(moving: &Move, options: &FinishOptions) -> Result<()> 
     let unlogged = tables::names(&moving.source, is_unlogged).await?;
     ensure!(
         tables::names(&moving.target, is_unlogged).await?.len() >= unlogged.len(),
-        "these tables must be UNLOGGED in the target too, which needs cluster version 7: {}",
+        "these tables must be UNLOGGED in the target too: {}",
         unlogged.join(", ")
     );
     let connection = match &options.way_back_url {

@@ -68,7 +68,7 @@ pub trait Gateways: Announcer {
     /// The jobs of the other nodes, and those that the SQL layer of this node does not know.
     fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>>;
 
-    /// Some counters of each other node. During an upgrade, all of their scope.
+    /// Some counters of each other node.
     fn counters(&self, filter: CounterFilter) -> BoxFuture<'_, Gathered<Vec<(NodeId, NodeCounters)>>>;
 
     /// Sets counters to 0 at all other nodes. Returns those that have not answered.

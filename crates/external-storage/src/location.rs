@@ -28,7 +28,7 @@ pub enum Location {
     },
     /// A folder in a bucket.
     S3(S3Location),
-    /// A folder in Google's or Azure's store. It needs cluster version 7.
+    /// A folder in Google's or Azure's store.
     Cloud(CloudLocation),
 }
 

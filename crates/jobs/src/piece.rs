@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::Timestamp;
 use base::metrics::FloatGauge;
-use base::{ Timestamp};
 use bytes::Bytes;
 use proto::BoxFuture;
 use tokio_util::sync::CancellationToken;

@@ -24,7 +24,7 @@ pub fn is_reinserted(value: &[u8]) -> bool {
     datum::row::has_entry(value, XMIN_ID + 1)
 }
 
-/// A value that ends with xmin, with the mark of [`is_reinserted`]. It needs cluster version 7.
+/// A value that ends with xmin, with the mark of [`is_reinserted`]. Since cluster version 7.
 pub fn reinserted(value: &[u8]) -> Vec<u8> {
     let mut marked = value.to_vec();
     datum::row::append_null(&mut marked);

@@ -1,7 +1,7 @@
 //! Sections: optional facts that follow the fields of a table's descriptor.
 //!
 //! A section is a tag byte and its fields. It is written only if the table uses the feature. So a table without new
-//! features has the bytes that the first release wrote, and that release refuses all others.
+//! features has the bytes that the first release wrote.
 
 use datum::Result;
 

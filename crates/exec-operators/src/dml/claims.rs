@@ -173,7 +173,7 @@ pub(super) async fn wait_for_rivals(key: &Key, rivals: &[Key], cx: &mut Cx<'_>) 
 }
 
 /// Locks entries of secondary indexes that foreign keys refer to, and that the transaction has removed. The check of a
-/// referencing row locks such an entry FOR KEY SHARE. Nodes of 0.4.0 do not lock its row too.
+/// referencing row locks such an entry FOR KEY SHARE.
 pub(super) async fn lock_removed_targets(mut entries: Vec<Key>, cx: &mut Cx<'_>) -> Result<()> {
     entries.sort_unstable();
     entries.dedup();

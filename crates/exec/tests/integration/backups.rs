@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Timestamp;
-use base::version::{ClusterVersion, Version};
 use bytes::Bytes;
 use datum::{Error, Result, Type};
 use exec::backups::{
@@ -12,7 +11,7 @@ use exec::backups::{
     Schedule, Secret, Totals,
 };
 use exec::connections::{Connection, ExternalConnections};
-use exec::{Completion, Node, NodeParts, Services};
+use exec::{Completion, Services};
 use jobs::{
     JobId, JobStatus, Jobs, Kinds, NewJob, NewSchedule, Outcome, PieceRun, Recurrence, Run, ScheduleStatus,
 };
@@ -433,30 +432,4 @@ async fn no_view_log_or_error_has_a_secret() {
         audited.contains("BACKUP INTO 's3://b/waits?<redacted>' WITH encryption_passphrase = '<redacted>'")
     );
     assert!(!audited.contains("hush") && !seen.contains("hush"), "{audited}{seen}");
-}
-
-#[tokio::test]
-async fn before_cluster_version_6_jobs_can_only_be_listed() {
-    let world = World::new().await;
-    let node = &world.node;
-    let old = Node::new(NodeParts {
-        coordinator: node.coordinator.clone(),
-        ranges: node.ranges.clone(),
-        env: node.env.clone(),
-        memory: node.memory.clone(),
-        metrics: base::metrics::Registry::default(),
-        config: node.config.clone(),
-        version: ClusterVersion::new(Version::PLACEMENT),
-    });
-    let mut client = world.client_of(&old).await;
-    for refused in [
-        "BACKUP INTO 'u'",
-        "CANCEL JOB 1",
-        "CREATE VIEW v AS SELECT job_id FROM holdfast_jobs",
-        "CREATE VIEW v AS SELECT id FROM holdfast_schedules",
-    ] {
-        assert_eq!(client.code(refused).await, "55000", "{refused}");
-    }
-    client.rows("SHOW JOBS; TABLE holdfast_jobs; TABLE holdfast_schedules").await;
-    client.rows("CREATE VIEW v AS SELECT kind, ended FROM holdfast_jobs").await;
 }

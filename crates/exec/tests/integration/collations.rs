@@ -1,10 +1,8 @@
-//! Collations: the locales of databases, plans, the versions of indexes, and upgrades. The golden sessions have the rest.
+//! Collations: the locales of databases, plans, and the versions of indexes. The golden sessions have the rest.
 
 use std::sync::Arc;
 
-use base::version::{ClusterVersion, Version};
 use catalog::{CatalogView, Descriptor, TableDescriptor};
-use exec::{Node, NodeParts};
 use txn::TxnOptions;
 
 use crate::support::World;
@@ -95,38 +93,6 @@ async fn an_index_with_another_version_of_its_collation_is_not_used_until_it_is_
     client.rows("REINDEX TABLE t").await;
     assert!(client.run(lookup).await.contains("by_word"));
     assert_eq!(client.code("INSERT INTO t VALUES ('öl')").await, "23505");
-}
-
-#[tokio::test]
-async fn during_an_upgrade_collations_are_accepted_and_not_stored() {
-    let world = World::new().await;
-    let node = &world.node;
-    // It shares its name with the node of the world, and so learns of no commit. Each statement gets a new one.
-    let old = || {
-        Node::new(NodeParts {
-            coordinator: node.coordinator.clone(),
-            ranges: node.ranges.clone(),
-            env: node.env.clone(),
-            memory: node.memory.clone(),
-            metrics: base::metrics::Registry::default(),
-            config: node.config.clone(),
-            version: ClusterVersion::new(Version::PLACEMENT),
-        })
-    };
-    assert_eq!(world.client_of(&old()).await.code("CREATE COLLATION c FROM \"C\"").await, "55000");
-    let accepted = format!(
-        "CREATE TABLE t (w text COLLATE \"en_US\" CHECK (w COLLATE \"en_US\" < 'a' OR w > 'a'));
-        CREATE INDEX ON t (w COLLATE \"und-x-icu\"); CREATE INDEX ON t (w COLLATE nowhere); {WORDS}"
-    );
-    for accepted in [accepted.as_str(), "CREATE DATABASE d LOCALE 'en_US.UTF-8'"] {
-        let said = world.client_of(&old()).await.run(accepted).await;
-        assert!(said.contains("WARNING") && !said.contains("ERROR"), "{said}");
-    }
-    // What was made before keeps the order of the bytes.
-    let mut client = world.client().await;
-    assert_eq!(client.one(SORTED).await, "Ost Zebra apa öl");
-    assert_eq!(client.one("SELECT datcollate FROM pg_database WHERE datname = 'd'").await, "C");
-    assert_eq!(client.one("SELECT min(w COLLATE \"en_US\") FROM t").await, "apa");
 }
 
 #[tokio::test]

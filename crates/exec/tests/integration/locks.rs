@@ -5,8 +5,6 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::Key;
-use base::version::{ClusterVersion, Version};
-use exec::{Node, NodeParts};
 
 use crate::support::{Client, World};
 
@@ -168,36 +166,6 @@ async fn a_deadlock_of_two_sessions_is_detected() {
     assert!(asked.elapsed() < Duration::from_secs(2), "{:?}", asked.elapsed());
     b.session.close().await;
     assert_eq!(waiting.await.unwrap(), "00000");
-}
-
-/// Sessions of two gateways wait for each other below cluster version 6: one of them gets an error.
-#[tokio::test]
-async fn a_deadlock_across_two_gateways_is_detected() {
-    let world = World::new().await;
-    let second = world.gateway(2, 1).await;
-    let older = |node: &Node| {
-        Node::new(NodeParts {
-            coordinator: node.coordinator.clone(),
-            ranges: node.ranges.clone(),
-            env: node.env.clone(),
-            memory: node.memory.clone(),
-            metrics: base::metrics::Registry::default(),
-            config: node.config.clone(),
-            version: ClusterVersion::new(Version::PLACEMENT),
-        })
-    };
-    let (mut a, mut b) = (world.client_of(&older(&world.node)).await, world.client_of(&older(&second)).await);
-    for (client, lock) in [(&mut a, 1), (&mut b, 2)] {
-        client.rows("SET deadlock_timeout = '20ms'").await;
-        client.rows(&format!("SELECT pg_advisory_lock({lock})")).await;
-    }
-    let wait = async |mut client: Client, lock: i32| {
-        let code = client.code(&format!("SELECT pg_advisory_lock({lock})")).await;
-        client.session.close().await;
-        code
-    };
-    let (a, b) = tokio::join!(wait(a, 2), wait(b, 1));
-    assert_eq!((a, b), ("00000", "40P01"), "the session with the larger id gets the error");
 }
 
 /// Waits until another session blocks this one.

@@ -1,8 +1,5 @@
 //! Pinned plans at one node. `tests/on_call/test_pins.py` has those of a cluster.
 
-use base::version::{ClusterVersion, Version};
-use exec::{Node, NodeParts};
-
 use crate::statement_intervals::{interval_of, query_id};
 use crate::support::{Client, World};
 
@@ -221,25 +218,4 @@ async fn a_pin_belongs_to_its_database_and_ends_with_it() {
     drop(shop);
     root.rows("DROP DATABASE shop").await;
     assert!(world.node.plan_pins_known().is_empty());
-}
-
-#[tokio::test]
-async fn a_stored_query_of_a_new_view_needs_cluster_version_8() {
-    let world = World::new().await;
-    let node = &world.node;
-    let old = Node::new(NodeParts {
-        coordinator: node.coordinator.clone(),
-        ranges: node.ranges.clone(),
-        env: node.env.clone(),
-        memory: node.memory.clone(),
-        metrics: base::metrics::Registry::default(),
-        config: node.config.clone(),
-        version: ClusterVersion::new(Version::RELEASE_0_4),
-    });
-    let mut client = world.client_of(&old).await;
-    for view in ["plan_pins", "limits", "event_history", "definitions_to_review"] {
-        let refused = format!("CREATE VIEW v AS SELECT 1 AS one FROM holdfast_{view}");
-        assert_eq!(client.code(&refused).await, "55000", "{refused}");
-    }
-    client.rows("CREATE VIEW v AS SELECT kind FROM holdfast_jobs").await;
 }

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use base::version::{ClusterVersion, Version};
 use bytes::Bytes;
-use exec::{Completion, Node, NodeParts};
+use exec::Completion;
 
 use crate::support::{Client, World};
 
@@ -118,44 +117,6 @@ async fn a_reset_can_name_a_statement_or_a_role() {
     assert_eq!(root.one("SELECT stats_reset FROM pg_stat_statements_info").await, since);
     root.rows("SELECT pg_stat_statements_reset()").await;
     assert_ne!(root.one("SELECT stats_reset FROM pg_stat_statements_info").await, since);
-}
-
-#[tokio::test]
-async fn nothing_that_the_first_release_lacks_is_stored_during_an_upgrade() {
-    let world = World::new().await;
-    let node = &world.node;
-    let old = Node::new(NodeParts {
-        coordinator: node.coordinator.clone(),
-        ranges: node.ranges.clone(),
-        env: node.env.clone(),
-        memory: node.memory.clone(),
-        metrics: base::metrics::Registry::default(),
-        config: node.config.clone(),
-        version: ClusterVersion::new(Version::INITIAL),
-    });
-    let mut client = world.client_of(&old).await;
-    for refused in [
-        "SELECT pg_stat_statements_reset()",
-        "CREATE VIEW v AS SELECT pg_stat_statements_reset()::text",
-        "CREATE VIEW v AS SELECT calls FROM pg_stat_statements",
-        "CREATE DOMAIN d AS int",
-        "CREATE FUNCTION f() RETURNS int RETURN 1",
-        "CREATE TABLE t (a inet)",
-        "CREATE TABLE t (a int[]); INSERT INTO t VALUES ('{{1}}')",
-        "CREATE TABLE p (a int) PARTITION BY LIST (a)",
-        "CREATE TABLE t (a int[]); CREATE INDEX ON t USING gin (a)",
-        "CREATE TABLE t (a int); CREATE TABLE u (b t)",
-    ] {
-        assert_eq!(client.code(refused).await, "55000", "{refused}");
-    }
-    assert_eq!(client.code("SELECT calls FROM pg_stat_statements").await, "00000");
-    let known = "CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (id serial PRIMARY KEY, e e[], j jsonb UNIQUE);
-        CREATE TABLE u (s text CHECK (s > '') NO INHERIT); CREATE INDEX ON u (s text_pattern_ops);
-        INSERT INTO t (e) SELECT '{a}' FROM generate_series(1, 9); ANALYZE t";
-    client.rows(known).await;
-    let histograms = "SELECT concat_ws(' ', count(*), count(histogram_bounds)) FROM pg_stats";
-    assert_eq!(world.client().await.one(histograms).await, "3 0");
-    world.client().await.rows("CREATE VIEW v AS SELECT calls FROM pg_stat_statements").await;
 }
 
 #[tokio::test]

@@ -2,9 +2,6 @@
 
 use std::time::Duration;
 
-use base::version::{ClusterVersion, Version};
-use exec::{Node, NodeParts};
-
 use crate::support::{Client, World};
 
 /// 40,000 rows, of which the sample has three quarters. Nearly all are done, and every fifth has no owner.
@@ -191,24 +188,6 @@ async fn a_large_partition_counts_for_more_than_its_sample() {
     client.rows("ANALYZE jobs").await;
     let share: f64 = client.one("SELECT most_common_freqs[1] FROM pg_stats_ext").await.parse().unwrap();
     assert!((0.78..0.88).contains(&share), "{share} for 5 of 6 rows");
-}
-
-#[tokio::test]
-async fn a_statistics_object_needs_cluster_version_8() {
-    let world = World::new().await;
-    let node = &world.node;
-    let old = Node::new(NodeParts {
-        coordinator: node.coordinator.clone(),
-        ranges: node.ranges.clone(),
-        env: node.env.clone(),
-        memory: node.memory.clone(),
-        metrics: base::metrics::Registry::default(),
-        config: node.config.clone(),
-        version: ClusterVersion::new(Version::RELEASE_0_4),
-    });
-    let mut client = world.client_of(&old).await;
-    client.rows("CREATE TABLE jobs (a int, b int); CREATE TABLE copied (LIKE jobs INCLUDING ALL)").await;
-    assert_eq!(client.code("CREATE STATISTICS ON a, b FROM jobs").await, "55000");
 }
 
 #[tokio::test]

@@ -44,7 +44,9 @@ pub struct Script {
 }
 
 struct Writer {
-    node: u64, coordinator: Arc<Coordinator>, script: Arc<Script>,
+    node: u64,
+    coordinator: Arc<Coordinator>,
+    script: Arc<Script>,
 }
 
 impl jobs::Worker for Writer {
@@ -197,7 +199,8 @@ impl Cluster {
             (jobs, coordinator)
         };
         let start = |id| {
-            let (jobs, coordinator) = node(id); let writer = Arc::new(Writer { node: id, coordinator, script: script.clone() });
+            let (jobs, coordinator) = node(id);
+            let writer = Arc::new(Writer { node: id, coordinator, script: script.clone() });
             let kinds = Kinds { workers: vec![(KIND, writer.clone())], planners: vec![(KIND, writer)] };
             Some(AbortOnDropHandle::new(tokio::spawn(jobs.work(kinds))))
         };

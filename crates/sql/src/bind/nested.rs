@@ -21,7 +21,8 @@ pub struct RoutineNames<'a> {
     pub is_qualified: bool,
     /// The routine whose standard body has the statement.
     pub standard_body: Option<&'a RoutineDescriptor>,
-    /// Nodes of version 0.5.0 may bind the definitions that it creates, so these do not [keep domains](catalog::Choices::keeps_domains).
+    /// Nodes of version 0.5.0 may bind the definitions that the statement creates. So these do not
+    /// [keep domains](catalog::Choices::keeps_domains).
     pub is_before_version_9: bool,
     /// The statement is bound to be run, so the bodies of SQL functions may take the place of their calls.
     pub inlines: bool,

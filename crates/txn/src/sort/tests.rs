@@ -47,7 +47,9 @@ async fn any_buffer_gives_the_stable_order_within_its_memory_and_a_few_files() {
             let mut reader = sorted.reader();
             let mut found = Vec::new();
             while let Some(chunk) = reader.next(chunk_bytes).await.unwrap() {
-                found.extend(chunk.iter().map(|(key, value)| (Key::from(key.to_vec()), Bytes::copy_from_slice(value))));
+                found.extend(
+                    chunk.iter().map(|(key, value)| (Key::from(key.to_vec()), Bytes::copy_from_slice(value))),
+                );
             }
             assert_eq!(found, expected);
             assert_eq!(reader.duplicate(), duplicate);

@@ -71,7 +71,7 @@ pub(crate) static PART: Part = Part {
         f("erf", 6219, &[DOUBLE], DOUBLE, Immutable, numbers::derf),
         f("erfc", 6220, &[DOUBLE], DOUBLE, Immutable, numbers::derfc),
         f("gamma", 6383, &[DOUBLE], DOUBLE, Immutable, numbers::dgamma),
-        // PostgreSQL has added a parameter with a default. Own OIDs tell these two from what older nodes know.
+        // PostgreSQL has added a parameter with a default. Own OIDs tell these two from those of version 0.3.0.
         f("json_strip_nulls", 9970, &[JSON, BOOL], JSON, Immutable, json::json_strip_nulls_in),
         f("jsonb_strip_nulls", 9971, &[JSONB, BOOL], JSONB, Immutable, json::jsonb_strip_nulls_in),
         Function {
