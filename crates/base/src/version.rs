@@ -19,24 +19,14 @@ use serde::{Deserialize, Serialize};
 pub struct Version(pub u32);
 
 impl Version {
-    /// The first release, 0773b84.
+    /// The first release, 0773b84. It stored no version. The releases 0.2.0 to 0.4.0 have the versions 5 to 7.
     pub const INITIAL: Version = Version(4);
-    /// Automatic placement, decommissioning, hash-sharded indexes, and the repair of replicas.
-    pub const PLACEMENT: Version = Version(5);
-    /// Passwords, privileges and policies. They are released together with [`Version::PLACEMENT`].
-    pub const SECURITY: Version = Version::PLACEMENT;
-    /// What version 0.3.0 adds. `docs/operate/upgrade.md` lists it.
-    pub const RELEASE_0_3: Version = Version(6);
-    /// What version 0.4.0 adds. `docs/operate/upgrade.md` lists it.
-    pub const RELEASE_0_4: Version = Version(7);
-    /// What version 0.5.0 adds. `docs/operate/upgrade.md` lists it.
-    pub const RELEASE_0_5: Version = Version(8);
     /// What version 0.6.0 adds. `docs/operate/upgrade.md` lists it.
     pub const RELEASE_0_6: Version = Version(9);
 
-    /// The oldest cluster version at which this binary runs. A node that has stored an older one raises it before it
-    /// opens its replicas (`server::membership::full_stop`).
-    pub const OLDEST: Version = Version::RELEASE_0_5;
+    /// That of release 0.5.0, and the oldest at which this binary runs. A node that has stored an older one raises it before
+    /// it opens its replicas (`server::membership::full_stop`).
+    pub const OLDEST: Version = Version(8);
     /// The newest version that this binary knows.
     pub const NEWEST: Version = Version::RELEASE_0_6;
 }
