@@ -6,6 +6,8 @@ With HOLDFAST_NODES=3 the shared node is a cluster of three, and each connection
 
 import contextlib
 import os
+import tarfile
+import time
 
 import pytest
 
@@ -33,6 +35,24 @@ def cluster(tmp_path):
 def start(cluster):
     """Starts a cluster of one node with these options, and returns the node."""
     return lambda **options: cluster(1, **options)[0]
+
+
+@pytest.fixture
+def recorded(start):
+    """Starts a node on a data directory that an older version has written. `at` sets its clock to that Unix time."""
+
+    def start_on(name, at=None):
+        node = start(start=False, clocks=at is not None)
+        with tarfile.open(ROOT / f"crates/holdfast/testdata/released/{name}.tar.gz") as archive:
+            archive.extractall(node.directory, filter="data")
+        node.flags += ["--external-io-dir", str(node.directory / "external")]
+        if at is not None:
+            node.clock.set(at - time.time())
+        node.start()
+        harness.eventually(lambda: node.metrics()["holdfast_cluster_version"] == 9)
+        return node
+
+    return start_on
 
 
 @pytest.fixture

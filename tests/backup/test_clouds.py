@@ -139,11 +139,3 @@ def test_google(start, mock_s3):
     given, *_, signed = (headers["authorization"] for _, _, headers in mock_s3.requests)
     assert given == "Bearer hush" and json.loads(base64.urlsafe_b64decode(signed.split(".")[1] + "=="))["iss"] == "node@example.com"
     refused(node, "22023", "the key is malformed", "SHOW BACKUPS IN %s", f"{url}&CREDENTIALS=e30=")
-
-
-@pytest.mark.long
-def test_new_urls_and_statements_wait_for_the_cluster_version(start, mock_s3):
-    node = start(flags=["--hold-version", "6"])
-    url = f"gs://{BUCKET}?GOOGLE_ENDPOINT={mock_s3.endpoint}&BEARER_TOKEN=t"
-    for statement in [f"BACKUP INTO '{url}'", f"CREATE EXTERNAL CONNECTION c AS '{url}'", "ALTER CHANGEFEED 1 SET diff"]:
-        refused(node, "55000", "version 7", statement)

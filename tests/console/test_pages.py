@@ -142,8 +142,8 @@ def test_upgrades_snapshots_and_decommissioning_are_jobs(cluster, start):
     def jobs(node):
         return psql(node.url(), "-c", "SELECT kind, state, description, progress FROM holdfast_jobs", check=False)
 
-    held = start(flags=["--hold-version", "4"])
-    assert jobs(held) == "upgrade|waiting|raise the cluster version from 4 to 9|waits for node 1\n"
+    held = start(flags=["--hold-version", "8"])
+    assert jobs(held) == "upgrade|waiting|raise the cluster version from 8 to 9|waits for node 1\n"
 
     # At this rate, a snapshot takes minutes.
     [first] = nodes = cluster(flags=["--rebalance-rate", "10000"])

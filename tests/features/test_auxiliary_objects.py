@@ -106,20 +106,3 @@ def test_an_index_and_a_prepared_query_follow_a_changed_dictionary(urls: list[st
         session.execute(insert, [3], prepare=True)
         assert session.execute(query, prepare=True).fetchall() == [(1,), (2,), (3,)]
     assert "searched" in psql(urls[1], "-c", f"EXPLAIN {query}")
-
-
-def test_nothing_is_created_before_the_end_of_an_upgrade(start: Callable[..., Node]) -> None:
-    node = start(flags=["--hold-version", "6"])
-    for statement in [
-        "CREATE EXTENSION fuzzystrmatch",
-        "CREATE OPERATOR <~ (function = reverse, rightarg = text)",
-        "CREATE CAST (varchar AS uuid) WITH INOUT",
-        "CREATE TEXT SEARCH CONFIGURATION c (copy = simple)",
-        "CREATE TEXT SEARCH DICTIONARY d (template = simple)",
-        "CREATE FUNCTION f() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'",
-        "CREATE TABLE t (n int DEFAULT int4in('1'))",
-        "CREATE VIEW v AS SELECT textsend('a')",
-    ]:
-        with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState):
-            node.sql(statement)
-            pytest.fail(statement)

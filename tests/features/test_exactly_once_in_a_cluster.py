@@ -92,14 +92,6 @@ def test_keys_expire_and_belong_to_their_database(start):
 
 
 @pytest.mark.long
-def test_the_functions_need_cluster_version_6(start):
-    node = start(flags=["--hold-version", "5"])
-    with connect(node.url()) as session:
-        assert [code(session, f"SELECT holdfast_{name}('k')") for name in ("once", "outcome", "commit_status")] == ["55000"] * 3
-        assert code(session, "ALTER ROLE ALL SET idempotency_key_ttl = '1h'") == "55000"
-
-
-@pytest.mark.long
 def test_each_unknown_commit_is_settled_at_another_node(cluster, start):
     nodes = cluster(3)
     nodes.await_replicas()

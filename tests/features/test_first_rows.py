@@ -5,7 +5,6 @@ import re
 import psycopg
 import pytest
 
-from harness import eventually
 
 ROWS, RANGES = 3000, 3
 TABLES = f"""
@@ -66,19 +65,6 @@ def test_far_ranges_return_only_the_first_ranks_of_each_partition(urls, rank):
         latest = "SELECT DISTINCT ON (kind) kind, id FROM items ORDER BY kind, name DESC"
         assert c.execute(latest).fetchall() == c.execute(latest.replace("items", "(TABLE items OFFSET 0 LIMIT 9999) i")).fetchall()
         assert removed_rows(c, latest) == ROWS - 13 * RANGES
-
-
-def test_below_cluster_version_8_ranges_return_all_ranks(start):
-    node = start(flags=["--hold-version", "7"])
-    eventually(lambda: node.metrics()["holdfast_cluster_version"] == 7)
-    with connect(node.url()) as c:
-        for rank, window in [("row_number", "PARTITION BY kind ORDER BY code, id"), ("rank", "ORDER BY kind"), ("dense_rank", "ORDER BY kind")]:
-            ranked = f"SELECT * FROM (SELECT id, {rank}() OVER ({window}) AS n FROM items) r"
-            assert sorted(c.execute(f"{ranked} WHERE n <= 3")) == sorted(row for row in c.execute(ranked) if row[1] <= 3), rank
-            assert removed_rows(c, f"{ranked} WHERE n <= 3") == 0, rank
-        latest = "SELECT DISTINCT ON (kind) kind, id FROM items ORDER BY kind, id DESC"
-        assert c.execute(latest).fetchall() == c.execute("SELECT kind, max(id) FROM items GROUP BY kind ORDER BY kind").fetchall()
-        assert removed_rows(c, latest) == 0
 
 
 def test_own_writes_full_pages_and_conflicts(database):

@@ -37,14 +37,6 @@ def test_binary_formats(database):
                 assert receive(name, malformed).error_field(psycopg.pq.DiagnosticField.SQLSTATE) == code, (name, malformed)
 
 
-def test_it_needs_cluster_version_8(start):
-    node = start(flags=["--hold-version", "7"])
-    with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState):
-        node.sql("CREATE EXTENSION ltree")
-    with pytest.raises(psycopg.errors.UndefinedObject):
-        node.sql("CREATE TABLE t (path ltree)")
-
-
 @pytest.mark.long
 def test_a_dump_restores(database):
     def dump():

@@ -8,7 +8,7 @@ import re
 import psycopg
 import pytest
 
-from harness import eventually, psql
+from harness import psql
 
 SHELF = """CREATE TABLE {0} (c char(4) PRIMARY KEY) PARTITION BY RANGE (c); CREATE TABLE {0}_low PARTITION OF {0} FOR VALUES FROM (MINVALUE) TO ('a');
     CREATE TABLE {0}_high PARTITION OF {0} DEFAULT; INSERT INTO {0} VALUES (E'a\\n')"""
@@ -23,18 +23,13 @@ def test_an_index_gives_the_first_rows(database, query):
     assert scanned and max(scanned) < 50, plan
 
 
-def test_rows_stay_in_the_partitions_that_their_padding_has_chosen(start):
-    node = start(flags=["--hold-version", "7"])
-    node.sql(SHELF.format("old"))
-    node.stop()
-    node.flags = [flag for flag in node.flags if flag not in ("--hold-version", "7")]
-    node.start()
-    eventually(lambda: "ERROR" not in psql(node.url(), "-c", "ALTER DATABASE holdfast SET default_with_oids = off", check=False))
-    node.sql(SHELF.format("new"))
+def test_rows_stay_in_the_partitions_that_their_padding_has_chosen(recorded):
+    node = recorded("held_at_7/693366a")
+    node.sql(SHELF.format("new"), dbname="padded")
     node.stop()
     node.start()
     for table, partition in ("old", "old_low"), ("new", "new_high"):
-        assert node.sql(f"SELECT tableoid::regclass::text FROM {table} WHERE c = E'a\\n'") == [(partition,)]
-        assert node.sql(f"SELECT count(*) FROM {table} WHERE c > 'a'") == [(1,)]
+        assert node.sql(f"SELECT tableoid::regclass::text FROM {table} WHERE c = E'a\\n'", dbname="padded") == [(partition,)]
+        assert node.sql(f"SELECT count(*) FROM {table} WHERE c > 'a'", dbname="padded") == [(1,)]
         with pytest.raises(psycopg.errors.UniqueViolation):
-            node.sql(f"INSERT INTO {table} VALUES (E'a\\n')")
+            node.sql(f"INSERT INTO {table} VALUES (E'a\\n')", dbname="padded")

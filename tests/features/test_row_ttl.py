@@ -251,15 +251,9 @@ def test_the_age_of_the_oldest_row_and_a_restored_table(start, tmp_path):
 
 
 @pytest.mark.long
-def test_options_from_before_the_upgrade_have_no_effect(start):
-    node = start(flags=["--hold-version", "5"])
-    create = f"CREATE TABLE t (expires timestamptz) WITH ({BY_COLUMN}, ttl_unknown = 1)"
-    assert "options of row TTL are ignored" in psql(node.url(), "-c", create, check=False)
-    node.kill()
-    node.flags = []
-    node.start()
-    eventually(lambda: node.metrics()["holdfast_cluster_version"] >= 6)
-    assert psql(node.url(), "-c", "SELECT reloptions FROM pg_class WHERE relname = 't'", "-c", "SHOW SCHEDULES") == "\n"
+def test_options_from_before_the_upgrade_have_no_effect(recorded):
+    node = recorded("held_at_5/693366a")
+    assert psql(node.url(), "-c", "SELECT reloptions FROM pg_class WHERE relname = 'expiring'", "-c", "SHOW SCHEDULES") == "\n"
 
 
 @pytest.mark.long

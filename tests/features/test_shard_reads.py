@@ -131,14 +131,8 @@ def test_shards_return_only_the_first_rows_of_their_tenants(session, query, each
     assert f"Rows Removed by Top-N: {3000 - 30 * each}" in explained(session, query, "ANALYZE")
 
 
-@pytest.mark.parametrize("version, flags, top_rows, ordered", [
-    (7, ["--hold-version", "7"], "default", [FIRST_TWO, FIRST_ONE]),
-    (8, [], 1, [FIRST_TWO]),
-], ids=["older_version", "above_the_limit"])
-def test_the_scan_stays_ordered_if_shards_cannot_pick_the_first_rows(start, version, flags, top_rows, ordered):
-    pins = {"HOLDFAST_TEST_THRESHOLDS": f"*=default,pushdown.top_rows={top_rows}", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}
-    node = start(flags=flags, env=pins)
-    eventually(lambda: node.metrics()["holdfast_cluster_version"] >= version)
+def test_the_scan_stays_ordered_if_shards_cannot_pick_the_first_rows(start):
+    node = start(env={"HOLDFAST_TEST_THRESHOLDS": "*=default,pushdown.top_rows=1", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"})
     with psycopg.connect(node.url(), autocommit=True) as session:
         create_visits(session)
         # So that no estimate decides between a merge and a sort.
@@ -146,7 +140,7 @@ def test_the_scan_stays_ordered_if_shards_cannot_pick_the_first_rows(start, vers
         for query, each in [(FIRST_TWO, 2), (FIRST_ONE, 1)]:
             assert session.execute(query).fetchall() == [(tenant, id) for tenant in range(30) for id in range(each)]
             plan = explained(session, query)
-            assert ("merged" in plan) == (query in ordered), plan
+            assert ("merged" in plan) == (query == FIRST_TWO), plan
 
 
 def test_joins_run_in_all_shards_but_the_one_that_is_cut(session):

@@ -228,17 +228,6 @@ def test_the_gateway_takes_all_shards_after_batches_without_an_answer(start):
     assert sum(giving_up) < sum(asking_all), (giving_up, asking_all)
 
 
-def test_nodes_of_the_last_release_get_only_joins(start):
-    node = start(flags=["--hold-version", "7"])
-    eventually(lambda: node.metrics()["holdfast_cluster_version"] >= 7)
-    create(node.url())
-    with connect(node.url()) as session:
-        assert_plain_answers(session, [JUMPS, HAVING, STAR])
-        for query in [JUMPS, HAVING]:
-            assert shards_used(session, query) == set()
-        assert explained(session, STAR).count("Joined In Shards") < 2
-
-
 def test_a_table_that_cannot_be_sent_is_tried_once(session):
     plan = explained(session, STAR.replace("GROUP BY", "WHERE c.name || '' <> c.name GROUP BY"))
     assert re.search(r"Scan on country .*loops=2\)", plan), plan

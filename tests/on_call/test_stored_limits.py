@@ -7,25 +7,6 @@ LIMITS = "SELECT rolname, datname, name, value FROM holdfast_limits ORDER BY nam
 STORE = "'nodelocal://1/backups'"
 
 
-def test_limits_and_pins_wait_for_the_cluster_version(start):
-    node = start(flags=["--hold-version", "7"])
-    node.sql("CREATE ROLE batch")
-    for statement in (
-        "ALTER ROLE batch SET cpu_share_limit = 20",
-        "ALTER ROLE batch SET write_rate_limit = '1MB'",
-        "ALTER ROLE batch IN DATABASE holdfast SET memory_limit = '1GB'",
-        "ALTER DATABASE holdfast SET temp_disk_limit = '1GB'",
-        "ALTER DATABASE holdfast SET storage_limit = '1GB'",
-        "SELECT holdfast_pin_plan(1, 1)",
-        "CREATE VIEW v AS SELECT * FROM holdfast_limits",
-        "CREATE VIEW v AS SELECT * FROM holdfast_plan_pins",
-        "CREATE VIEW v AS SELECT * FROM holdfast_event_history",
-    ):
-        with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="needs cluster version 8"):
-            node.sql(statement)
-    assert node.sql(LIMITS) == node.sql("SELECT * FROM pg_db_role_setting") == []
-
-
 def test_limits_return_from_a_backup_and_end_with_their_role_or_database(start, tmp_path):
     flags = ["--external-io-dir", str(tmp_path / "external")]
     source, target = start(flags=flags), start(flags=flags)

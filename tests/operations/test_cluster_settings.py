@@ -122,13 +122,6 @@ def test_privileges_and_the_audit_log(server, session):
     assert [(it["role"], it["class"], it["sqlstate"]) for it in records if it["statement"] == change] == [("root", "ddl", None), ("watcher", "ddl", "42501")]
 
 
-def test_a_change_needs_cluster_version_7(cluster):
-    [node] = cluster(1, flags=["--hold-version", "6"])
-    with node.connect() as session:
-        assert error_of(session, f"SET CLUSTER SETTING {GC} = off").sqlstate == "55000"
-        assert show(session, GC) is True
-
-
 def logs_slow_statements(node, session):
     before = node.metrics()["holdfast_sql_slow_statements_total"]
     session.execute("SELECT pg_sleep(0.02)")

@@ -1,14 +1,11 @@
 """Stored expressions keep the meaning of version 0.2.0 until their objects are rebuilt."""
 
 import re
-import tarfile
 
 import pytest
 
-from harness import ROOT, eventually, holdfast, psql
+from harness import holdfast, psql
 
-RELEASED = ROOT / "crates/holdfast/testdata/released/legacy_expressions"
-HELD = ["--hold-version", "5"]
 LISTED = [
     "column rest of table public.person",
     "column title of table public.badge",
@@ -22,30 +19,9 @@ LISTED = [
 ]
 
 
-@pytest.fixture(params=["written by 0.2.0", "created at version 5"])
-def held(request, start):
-    """A node at cluster version 5 with the objects of schema.sql."""
-    if request.param == "written by 0.2.0":
-        node = start(flags=HELD, start=False)
-        with tarfile.open(RELEASED / "30750f7.tar.gz") as archive:
-            archive.extractall(node.directory)
-        node.start()
-        return node
-    node = start(flags=HELD)
-    psql(node.url(), "-f", RELEASED / "schema.sql")
-    return node
-
-
 def run(node, sql):
     """The rows or the error, on one line."""
     return " ".join(psql(node.url(), "-c", "SET client_min_messages = error", "-c", sql, check=False).splitlines())
-
-
-def finish_upgrade(node):
-    assert node.stop() == 0
-    node.flags = [flag for flag in node.flags if flag not in HELD]
-    node.start()
-    eventually(lambda: node.metrics()["holdfast_cluster_version"] == 9)
 
 
 def legacy_objects(node):
@@ -80,12 +56,8 @@ def assert_old_meaning(node, name="name"):
 
 
 @pytest.mark.long
-def test_objects_keep_their_meaning_until_they_are_rebuilt(held):
-    node = held
-    assert_old_meaning(node)
-    assert run(node, "REINDEX TABLE person") == ""
-    assert_old_meaning(node)
-    finish_upgrade(node)
+def test_objects_keep_their_meaning_until_they_are_rebuilt(recorded):
+    node = recorded("legacy_expressions/30750f7")
     assert_old_meaning(node)
     assert run(node, "ALTER TABLE person RENAME name TO label; ALTER TABLE letter RENAME name TO label") == ""
     assert_old_meaning(node, "label")
@@ -112,26 +84,17 @@ def test_objects_keep_their_meaning_until_they_are_rebuilt(held):
 
 
 @pytest.mark.long
-def test_nullif_keeps_its_type_in_a_function_that_stored_data_depend_on(start):
-    node = start(flags=HELD)
-    schema = """
-        CREATE FUNCTION half(n int) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT (nullif(n, 0.0) / 2)::text';
-        CREATE TABLE t (n int, h text GENERATED ALWAYS AS (half(n)) STORED);
-        CREATE INDEX by_half ON t (half(n));
-    """
-    assert run(node, schema) == ""
-    finish_upgrade(node)
-    assert run(node, "INSERT INTO t VALUES (3) RETURNING h") == "1"
-    assert run(node, "SELECT n FROM t WHERE half(n) = '1.5000000000000000'") == "3"
+def test_nullif_keeps_its_type_in_a_function_that_stored_data_depend_on(recorded):
+    node = recorded("held_at_5/693366a")
+    assert run(node, "INSERT INTO halves VALUES (3) RETURNING h") == "1"
+    assert run(node, "SELECT n FROM halves WHERE half(n) = '1.5000000000000000'") == "3"
     assert "index public.by_half" in legacy_objects(node)
 
 
 @pytest.mark.long
-def test_children_get_the_collation_of_an_old_parent(start):
-    node = start(flags=HELD)
+def test_children_get_the_collation_of_an_old_parent(recorded):
+    node = recorded("held_at_5/693366a")
     column = '(a text COLLATE "en_US")'
-    assert run(node, f"CREATE TABLE parted {column} PARTITION BY RANGE (a); CREATE TABLE parent {column}") == ""
-    finish_upgrade(node)
     for name in ["part", "adopted"]:
         filled = f"CREATE TABLE {name} {column}; CREATE INDEX ON {name} (a); INSERT INTO {name} VALUES ('a'), ('B')"
         assert run(node, filled) == ""
@@ -143,49 +106,15 @@ def test_children_get_the_collation_of_an_old_parent(start):
 
 
 @pytest.mark.long
-def test_old_views_with_conflicting_collations_still_answer(start):
-    node = start(flags=HELD)
-    schema = """
-        CREATE TABLE t (a text, b text); INSERT INTO t VALUES ('B', 'a');
-        CREATE VIEW explicit AS WITH w AS (SELECT a COLLATE "C" < b COLLATE "POSIX" AS less FROM t) TABLE w;
-        CREATE VIEW two AS SELECT a COLLATE "C" AS x, b COLLATE "en_US" AS y FROM t;
-        CREATE VIEW implicit AS SELECT x < y AS less FROM two;
-    """
-    assert run(node, schema) == ""
-    finish_upgrade(node)
-    assert run(node, "SELECT * FROM explicit, implicit") == "t|t"
-    assert run(node, "SELECT y < 'B' FROM two") == "t"
+def test_old_columns_and_databases_keep_the_order_of_the_bytes(recorded):
+    node = recorded("held_at_5/693366a")
+    assert run(node, "SELECT w FROM words WHERE w > 'A' ORDER BY w") == "Ost Zebra apa öl"
+    assert run(node, "SELECT datcollate FROM pg_database WHERE datname = 'english'") == "C"
+    assert run(node, 'SELECT min(w COLLATE "en_US") FROM words') == "apa"
 
 
 @pytest.mark.long
-def test_a_new_function_is_not_stored_below_version_6(start):
-    node = start(flags=HELD)
-    assert run(node, "CREATE TABLE t (a text); INSERT INTO t VALUES ('root')") == ""
-    assert run(node, "SELECT to_regrole(a) FROM t") == "root"
-    assert run(node, "CREATE TABLE added (a int); CREATE TABLE renamed (a int)") == ""
-    assert run(node, "CREATE FUNCTION is_set(t) RETURNS bool LANGUAGE sql AS 'SELECT true'") == ""
-    statements = [
-        "CREATE VIEW v AS SELECT to_regrole(a) FROM t",
-        "CREATE MATERIALIZED VIEW m AS SELECT to_regrole(a)::text FROM t",
-        "ALTER TABLE t ALTER a SET DEFAULT to_regrole('root')",
-        "ALTER TABLE t ADD CHECK (to_regrole(a) IS NOT NULL)",
-        "CREATE POLICY p ON t USING (to_regrole(a) IS NULL)",
-        "CREATE FUNCTION f() RETURNS oid LANGUAGE sql AS $$ SELECT to_regrole('root')::oid $$",
-        "ALTER ROLE root SET default_statistics_target = 200",
-        "ALTER ROLE root SET wal_sender_timeout = 0",
-        "ALTER DATABASE holdfast SET timezone = 'CET-1CEST,M3.5.0,M10.5.0/3'",
-        "CREATE FUNCTION g() RETURNS int LANGUAGE sql SET default_statistics_target = 200 AS 'SELECT 1'",
-        "CREATE VIEW notation AS SELECT t.is_set FROM t",
-        "CREATE VIEW grouped AS SELECT (SELECT a) FROM t GROUP BY (SELECT a)",
-        'CREATE VIEW swedish AS SELECT a COLLATE "sv-x-icu" FROM t',
-        "CREATE PROCEDURE fill() LANGUAGE sql AS $$ INSERT INTO t VALUES (unnest(ARRAY['root'])) $$",
-        "ALTER TABLE added ADD rowid int",
-        "ALTER TABLE renamed RENAME a TO rowid",
-        "CREATE DOMAIN d AS xid8",
-        "CREATE TABLE u AS SELECT '1'::xid8 AS id",
-    ]
-    for statement in statements:
-        assert "needs cluster version 6" in run(node, statement), statement
-    finish_upgrade(node)
-    for statement in statements:
-        assert run(node, statement) == "", statement
+def test_old_views_with_conflicting_collations_still_answer(recorded):
+    node = recorded("held_at_5/693366a")
+    assert run(node, "SELECT * FROM explicit, implicit") == "t|t"
+    assert run(node, "SELECT y < 'B' FROM two") == "t"

@@ -1,26 +1,11 @@
-"""Views, policies and standard bodies from before cluster version 8 are safe at once, and then get their choices."""
+"""Views, policies and standard bodies from before cluster version 8 get their choices, and no other role can steer them."""
 
-import tarfile
 
 import pytest
 
 from harness import ROOT, eventually, psql
 
-RELEASED = ROOT / "crates/holdfast/testdata/released/stored_definitions"
-HELD = ["--hold-version", "7"]
-TAKEOVERS = """SET ROLE intruder;
-    CREATE FUNCTION lower(varchar) RETURNS text RETURN 'intruder';
-    CREATE FUNCTION concat(int, int) RETURNS text RETURN 'intruder';
-    CREATE FUNCTION grade(int) RETURNS text RETURN 'intruder';
-    CREATE FUNCTION steps(int) RETURNS TABLE (step text, n int) LANGUAGE sql AS $$ SELECT 'intruder', 1 $$;
-    CREATE FUNCTION close_to(int, int) RETURNS text RETURN 'intruder';
-    CREATE OPERATOR <~> (leftarg = int, rightarg = int, function = close_to);
-    CREATE DOMAIN grade AS int;
-    CREATE SEQUENCE parcel;
-    CREATE TABLE public.pg_am (amname name);
-    SET ROLE app;
-    CREATE FUNCTION mood_text(mood) RETURNS text RETURN 'later';
-    CREATE CAST (mood AS text) WITH FUNCTION mood_text(mood)"""
+TAKEOVERS = (ROOT / "crates/holdfast/testdata/released/held_at_7/takeovers.sql").read_text()
 TO_REVIEW = [
     "public.dates|literals",
     "public.frozen|overloads",
@@ -30,16 +15,6 @@ TO_REVIEW = [
     "public.shout(character varying)|overloads",
     "shop.next_ticket()|literals",
 ]
-
-
-@pytest.fixture
-def held(start, tmp_path):
-    """A node at cluster version 7 with the directory that version 0.4.0 has written for schema.sql."""
-    node = start(flags=[*HELD, "--external-io-dir", str(tmp_path / "backups")], start=False)
-    with tarfile.open(RELEASED / "2a391d3.tar.gz") as archive:
-        archive.extractall(node.directory)
-    node.start()
-    return node
 
 
 def run(url, *statements):
@@ -55,13 +30,6 @@ def await_choices(url):
     eventually(lambda: to_review(url, stored=False) == [])
 
 
-def finish_upgrade(node):
-    assert node.stop() == 0
-    node.flags = [flag for flag in node.flags if flag not in HELD]
-    node.start()
-    await_choices(node.url())
-
-
 def assert_meaning(url, day="2031-02-01"):
     reader = "SET timezone = 'America/Lima'; SET datestyle = 'ISO, YMD'"
     assert run(url, reader, "TABLE dates") == [f"1|{day}|2031-12-25"]
@@ -75,68 +43,48 @@ def assert_meaning(url, day="2031-02-01"):
     assert run(url, "SELECT moment = now() FROM moving") == ["t"]
 
 
-def test_older_definitions_are_safe_before_and_after_their_choices_are_stored(held):
-    assert to_review(held.url(), stored=False) == TO_REVIEW
-    run(held.url(), TAKEOVERS)
-    assert_meaning(held.url())
-    contested = to_review(held.url(), stored=False)
+def test_later_objects_do_not_take_over_the_definitions_of_0_4_0(recorded):
+    url = recorded("stored_definitions/2a391d3").url()
+    await_choices(url)
+    run(url, TAKEOVERS)
+    assert to_review(url, stored=True) == TO_REVIEW
+    assert_meaning(url)
+
+
+def test_objects_from_before_the_upgrade_do_not_take_over_either(recorded):
+    node = recorded("held_at_7/693366a")
+    assert_meaning(node.url())
+    await_choices(node.url())
+    contested = to_review(node.url(), stored=True)
     assert sorted(set(contested) - set(TO_REVIEW)) == [
         "own on public.note|overloads",
         "public.of_app|overloads",
         "public.plain|overloads",
     ]
-    finish_upgrade(held)
-    assert to_review(held.url(), stored=True) == contested
+    assert set(TO_REVIEW) <= set(contested)
     # Now neither a superuser's function nor the owner's settings change them.
-    run(held.url(), "ALTER FUNCTION upper(varchar) OWNER TO root", "ALTER FUNCTION grade(int) OWNER TO root")
-    run(held.url(), "ALTER ROLE root SET timezone = 'UTC'", "ALTER DATABASE holdfast RESET datestyle")
-    assert_meaning(held.url())
-    run(held.url(), "CREATE OR REPLACE VIEW report AS SELECT upper(login::text) FROM member WHERE id = 2")
-    assert to_review(held.url(), stored=True) == [row for row in contested if row != "public.report|overloads"]
+    run(node.url(), "ALTER FUNCTION upper(varchar) OWNER TO root", "ALTER FUNCTION grade(int) OWNER TO root")
+    run(node.url(), "ALTER ROLE root SET timezone = 'UTC'", "ALTER DATABASE holdfast RESET datestyle")
+    assert_meaning(node.url())
+    run(node.url(), "CREATE OR REPLACE VIEW report AS SELECT upper(login::text) FROM member WHERE id = 2")
+    assert to_review(node.url(), stored=True) == [row for row in contested if row != "public.report|overloads"]
 
 
-def test_a_definition_of_the_mixed_cluster_has_no_new_format_and_keeps_its_meaning(held):
-    view = "CREATE VIEW newer AS SELECT upper(login), date '01/02/2031' AS day FROM member WHERE id = 2"
-    run(held.url(), "SET datestyle = 'ISO, MDY'", view)
-    assert run(held.url(), "TABLE newer") == ["intruder|2031-01-02"]
-    assert to_review(held.url(), stored=False) == TO_REVIEW
-    refused = psql(held.url(), "-c", "CREATE VIEW v AS TABLE holdfast_definitions_to_review", check=False)
-    assert "cluster version 8" in refused
-    finish_upgrade(held)
-    assert run(held.url(), "TABLE newer") == ["intruder|2031-01-02"]
-
-
-def test_a_restored_backup_and_a_copy_get_their_choices(held):
-    run(held.url(), "BACKUP DATABASE holdfast INTO 'nodelocal://1/b'")
-    finish_upgrade(held)
-    run(held.url(), "RESTORE DATABASE holdfast FROM LATEST IN 'nodelocal://1/b' WITH new_db_name = 'restored'")
-    await_choices(held.url("restored"))
-    eventually(lambda: run(held.url(), "CREATE DATABASE copied TEMPLATE restored") == [])
+def test_a_restored_backup_and_a_copy_get_their_choices(recorded):
+    node = recorded("held_at_7/693366a")
+    run(node.url(), "RESTORE DATABASE holdfast FROM LATEST IN 'nodelocal://1/b' WITH new_db_name = 'restored'")
+    await_choices(node.url("restored"))
+    eventually(lambda: run(node.url(), "CREATE DATABASE copied TEMPLATE restored") == [])
     for database in ["restored", "copied"]:
-        assert to_review(held.url(database), stored=True) == TO_REVIEW
-        run(held.url(database), TAKEOVERS.replace("SET ROLE intruder;", ""))
-        assert_meaning(held.url(database))
+        assert to_review(node.url(database), stored=True) == TO_REVIEW
+        run(node.url(database), TAKEOVERS.replace("SET ROLE intruder;", ""))
+        assert_meaning(node.url(database))
 
 
-def test_other_roles_cannot_steer_the_choices_of_an_older_definition(start):
-    node = start(flags=HELD)
-    url = node.url()
-    run(
-        url,
-        """CREATE ROLE app; CREATE ROLE intruder; GRANT CREATE ON SCHEMA public TO app, intruder;
-        SET ROLE intruder; CREATE FUNCTION junk() RETURNS int RETURN 0;
-        SET ROLE app; CREATE FUNCTION exact(int) RETURNS text RETURN 'app';
-        CREATE FUNCTION wide(bigint) RETURNS text RETURN 'app';
-        RESET ROLE; CREATE VIEW v AS SELECT exact(1); CREATE FUNCTION body() RETURNS text RETURN wide(1)""",
-    )
-    run(
-        url,
-        """CREATE FUNCTION wide(int) RETURNS text RETURN 'root';
-        SET ROLE intruder; ALTER FUNCTION junk RENAME TO exact; CREATE FUNCTION exact(bigint) RETURNS text RETURN 'intruder'""",
-    )
+def test_other_roles_cannot_steer_the_choices_of_an_older_definition(recorded):
+    url = recorded("held_at_7/693366a").url("steered")
+    await_choices(url)
     assert run(url, "SELECT *, body() FROM v") == ["app|app"]
-    finish_upgrade(node)
-    assert run(node.url(), "SELECT *, body() FROM v") == ["app|app"]
 
 
 @pytest.mark.long

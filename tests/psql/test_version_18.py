@@ -169,24 +169,6 @@ def test_a_period_stays_covered_beside_a_writer(database, level, order):
 
 
 @pytest.mark.long
-def test_new_formats_wait_for_the_cluster_version(start):
-    node = start(flags=[*FLAGS, "--hold-version", "6"])
-    node.sql("CREATE TABLE t (a int CONSTRAINT named NOT NULL, q int4range, r int4range); CREATE ROLE a; CREATE ROLE b; GRANT ALL ON t TO a")
-    assert node.sql("SELECT conname FROM pg_constraint WHERE conrelid = 't'::regclass") == [("t_a_not_null",)]
-    for statement in [f"ALTER ROLE ALL {SWITCH}", "ALTER TABLE t ADD CHECK (a > 0) NOT ENFORCED", "ALTER TABLE t ADD NOT NULL r NO INHERIT",
-                      "ALTER TABLE t ADD UNIQUE (q, r WITHOUT OVERLAPS)", "GRANT a TO b WITH SET FALSE", "GRANT pg_maintain TO a",
-                      "GRANT SELECT ON t TO pg_maintain", "GRANT SELECT (a) ON t TO pg_create_subscription", "ALTER TABLE t OWNER TO pg_maintain",
-                      "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO pg_maintain", "CREATE POLICY p ON t TO pg_maintain USING (true)",
-                      "ALTER DEFAULT PRIVILEGES FOR ROLE pg_maintain GRANT SELECT ON TABLES TO a", "REASSIGN OWNED BY a TO pg_maintain",
-                      "CREATE SCHEMA s AUTHORIZATION pg_maintain", "SELECT lo_create(7); GRANT SELECT ON LARGE OBJECT 7 TO pg_maintain",
-                      "CREATE VIEW v AS SELECT conperiod FROM pg_constraint", "ALTER TABLE t ADD c text COLLATE pg_c_utf8"]:
-        with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState):
-            node.sql(statement)
-            pytest.fail(f"accepted: {statement}")
-    node.sql("REVOKE ALL ON t FROM pg_maintain")
-
-
-@pytest.mark.long
 def test_system_tables_have_the_columns_of_postgresql(real, database):
     columns = """SELECT relnamespace::regnamespace || '.' || relname, array_agg(attname || ' ' || b.typname ORDER BY attnum)
         FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0 JOIN pg_type t ON t.oid = atttypid

@@ -222,10 +222,3 @@ def test_tables_are_distributed_beside_orders(node, connect):
     assert not ddl.blocked_tables()
     assert ddl.value("SELECT sum(spent) FROM customer") == ddl.value("SELECT count(*) FROM orders WHERE id >= 10") == sum(turns)
     check_indexes(node)
-
-
-def test_a_cluster_that_may_go_back_refuses_the_column(start):
-    with Session(start(flags=["--hold-version", "6"]).url()) as session:
-        session.run("CREATE TABLE t (tenant int PRIMARY KEY)")
-        session.fails("55000", "SELECT create_distributed_table('t', 'tenant')")
-        session.fails("55000", f"CREATE TABLE u (tenant int) {BY_TENANT}")

@@ -47,14 +47,3 @@ def test_the_limit_counts_the_sessions_of_all_nodes_and_spares_superusers(trio):
         first.sql("ALTER DATABASE narrow CONNECTION LIMIT -2")
     first.sql("DROP DATABASE narrow WITH (FORCE)")
     first.sql("DROP USER narrow_user")
-
-
-@pytest.mark.long
-def test_the_options_wait_for_the_cluster_version(start):
-    node = start(flags=["--hold-version", "7"])
-    with node.connect() as session:
-        notices = []
-        session.add_notice_handler(lambda notice: notices.append(notice.message_primary))
-        session.execute("CREATE DATABASE d ALLOW_CONNECTIONS false CONNECTION LIMIT 0")
-    assert len(notices) == 1 and "ignored until the upgrade is finished" in notices[0]
-    assert node.sql(OPTIONS.format("d"), dbname="d") == [(True, -1)]

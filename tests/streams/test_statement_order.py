@@ -16,7 +16,6 @@ from streams.test_plugins import EVERYTHING, both, changes, holdfast, record, ro
 
 # ruff: noqa: F811
 SEEDS = int(os.environ.get("HOLDFAST_ORDER_SEEDS", "6"))
-HELD = "--hold-version=6"
 # PostgreSQL may show a message after the first change of a subtransaction that follows it directly.
 MARK = "SELECT pg_logical_emit_message(true, 'end of statement', ''), pg_logical_emit_message(true, 'spacer', '')"
 TEXT = ["test_decoding"]
@@ -155,28 +154,17 @@ def test_a_writer_that_waits_for_the_creator_of_the_slot_is_retried(holdfast):
 
 
 @pytest.mark.long
-def test_a_consumer_resumes_across_the_upgrade(start):
-    """HOLDFAST_OLD_BIN may name a binary of release 0.3.0, which then writes the first transactions."""
-    old = os.environ.get("HOLDFAST_OLD_BIN")
-    node = start(flags=[HELD], start=False)
-    new, node.binary = node.binary, old or node.binary
-    node.start()
-    source = Source(node.url())
-    record(source, "CREATE TABLE t (k int PRIMARY KEY, u int UNIQUE); INSERT INTO t VALUES (8, 1), (9, 2)", f"""
-        UPDATE t SET u = -u; UPDATE t SET u = 3 + u; {OUTBOX}
-        ALTER TABLE t DROP u, ALTER k TYPE bigint; DELETE FROM t WHERE k = 8
-        DO $$ BEGIN FOR i IN 10..49 LOOP INSERT INTO t VALUES (i), (-i); {OUTBOX}; COMMIT; END LOOP; END $$""", TEXT)
-    assert rows_of(source)[:14] == [
-        "BEGIN", "t: DELETE: k:8", "t: UPDATE: k:9 u:1", "t: INSERT: k:8 u:2", "COMMIT",
-        "BEGIN", "t: DELETE: k:8", "t: DELETE: k:9", "t: INSERT: k:9", "COMMIT",
-        "BEGIN", "t: INSERT: k:-10", "t: INSERT: k:10", "COMMIT"]
-    before = source.rows("test_decoding", {})
-    source.session.close()
-    node.stop()
-    node.binary, node.flags = new, [flag for flag in node.flags if flag != HELD]
-    node.start()
+def test_a_consumer_resumes_across_the_upgrade(recorded):
+    # A minute after the directory was written: its slot expires within a day.
+    node = recorded("held_at_6/693366a", at=1_799_443_850)
+    with contextlib.closing(Source(node.url("streamed"))) as source:
+        assert rows_of(source)[:14] == [
+            "BEGIN", "t: DELETE: k:8", "t: UPDATE: k:9 u:1", "t: INSERT: k:8 u:2", "COMMIT",
+            "BEGIN", "t: DELETE: k:8", "t: DELETE: k:9", "t: INSERT: k:9", "COMMIT",
+            "BEGIN", "t: INSERT: k:-10", "t: INSERT: k:10", "COMMIT"]
+        [got] = source.session.execute("SELECT obj_description('t'::regclass)::json").fetchone()
+        before = [(lsn, xid, data.encode()) for lsn, xid, data in got]
 
-    with contextlib.closing(Source(node.url())) as source:
         def is_ordered():
             source.run(OUTBOX)
             return rows_of(source)[-4:] == OUTBOX_LINES

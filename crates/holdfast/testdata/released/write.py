@@ -1,18 +1,21 @@
 #!/usr/bin/env python3
 """Writes the data directory of a released version for crates/holdfast/tests/integration/released.rs.
 
-    crates/holdfast/testdata/released/write.py BINARY NAME [PORT]
+    crates/holdfast/testdata/released/write.py BINARY NAME [PORT] [--hold-version N] [--onto NAME]
 
 starts BINARY, runs schema.sql, and kills the node while clients transfer money. NAME is the commit that BINARY was built from.
 With a NAME such as legacy_expressions/30750f7 it runs only the schema.sql of that directory.
 The node listens on PORT and the next two ports, or on free ports. Needs psql.
+
+--hold-version writes the formats of an older cluster version. Such a node keeps its backups in the folder `external` of
+its directory. --onto begins with another recorded directory instead of an empty one.
 """
 
+import argparse
 import gzip
 import pathlib
 import random
 import subprocess
-import sys
 import tarfile
 import tempfile
 from collections.abc import Iterator
@@ -53,10 +56,10 @@ def pipe(end: IO[str] | None) -> IO[str]:
 
 
 class Node:
-    def __init__(self, binary: str, directory: pathlib.Path, ports: list[int]) -> None:
+    def __init__(self, binary: str, directory: pathlib.Path, ports: list[int], *flags: str) -> None:
         addresses = [f"--{kind}-addr=127.0.0.1:{port}" for kind, port in zip(("sql", "rpc", "http"), ports)]
         self.process = subprocess.Popen(
-            [binary, "start", "--data-dir", directory, "--insecure", "--bootstrap-expect", "1", *addresses],
+            [binary, "start", "--data-dir", directory, "--insecure", "--bootstrap-expect", "1", *addresses, *flags],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         lines = iter(pipe(self.process.stdout).readline, "ready\n")
         said = dict(line.strip().partition("=")[::2] for line in lines)
@@ -70,8 +73,8 @@ class Node:
         self.process.wait()
 
 
-def create(binary: str, directory: pathlib.Path, ports: list[int], schema: pathlib.Path) -> None:
-    with Node(binary, directory, ports) as node:
+def create(binary: str, directory: pathlib.Path, ports: list[int], schema: pathlib.Path, flags: list[str]) -> None:
+    with Node(binary, directory, ports, *flags) as node:
         subprocess.run([*node.psql, "-f", schema], check=True, stdout=subprocess.DEVNULL)
         # A clean stop flushes the data engine.
         node.process.terminate()
@@ -91,12 +94,16 @@ def kill_during_transfers(binary: str, directory: pathlib.Path, ports: list[int]
         client.communicate()
 
 
-def main(binary: str, name: str, port: str = "0") -> None:
-    ports = [int(port) + i if int(port) else 0 for i in range(3)]
+def main(binary: str, name: str, port: int, hold_version: str | None, onto: str | None) -> None:
+    ports = [port + i if port else 0 for i in range(3)]
     with tempfile.TemporaryDirectory() as temporary:
         directory = pathlib.Path(temporary) / "data"
         archive = HERE / f"{name}.tar.gz"
-        create(binary, directory, ports, archive.with_name("schema.sql"))
+        if onto:
+            with tarfile.open(HERE / f"{onto}.tar.gz") as earlier:
+                earlier.extractall(directory, filter="data")
+        flags = ["--hold-version", hold_version, "--external-io-dir", str(directory / "external")] if hold_version else []
+        create(binary, directory, ports, archive.with_name("schema.sql"), flags)
         if archive.parent == HERE:
             kill_during_transfers(binary, directory, ports)
         with open(archive, "wb") as file, gzip.GzipFile(fileobj=file, mode="wb", mtime=0, filename="") as packed:
@@ -106,4 +113,10 @@ def main(binary: str, name: str, port: str = "0") -> None:
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("binary")
+    parser.add_argument("name")
+    parser.add_argument("port", nargs="?", type=int, default=0)
+    parser.add_argument("--hold-version")
+    parser.add_argument("--onto")
+    main(**vars(parser.parse_args()))

@@ -1,0 +1,13 @@
+SET ROLE intruder;
+CREATE FUNCTION lower(varchar) RETURNS text RETURN 'intruder';
+CREATE FUNCTION concat(int, int) RETURNS text RETURN 'intruder';
+CREATE FUNCTION grade(int) RETURNS text RETURN 'intruder';
+CREATE FUNCTION steps(int) RETURNS TABLE (step text, n int) LANGUAGE sql AS $$ SELECT 'intruder', 1 $$;
+CREATE FUNCTION close_to(int, int) RETURNS text RETURN 'intruder';
+CREATE OPERATOR <~> (leftarg = int, rightarg = int, function = close_to);
+CREATE DOMAIN grade AS int;
+CREATE SEQUENCE parcel;
+CREATE TABLE public.pg_am (amname name);
+SET ROLE app;
+CREATE FUNCTION mood_text(mood) RETURNS text RETURN 'later';
+CREATE CAST (mood AS text) WITH FUNCTION mood_text(mood);
