@@ -13,7 +13,7 @@ metadata:
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
-  # It fails until the nodes serve, and have the cluster version for backups. The pauses add up to about half an hour.
+  # It fails until the nodes serve. The pauses add up to about half an hour.
   backoffLimit: 10
   template:
     metadata:
