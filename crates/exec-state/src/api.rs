@@ -211,3 +211,8 @@ impl std::fmt::Debug for LoginCatalog {
         write!(f, "catalog {}", self.0.version)
     }
 }
+
+/// The result of a function that returns `void`. It is not NULL.
+pub fn void() -> Datum {
+    Datum::text("")
+}

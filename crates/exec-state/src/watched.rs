@@ -6,8 +6,6 @@ use std::time::Duration;
 use history::Blocker;
 use parking_lot::Mutex;
 
-use crate::state::SessionShared;
-
 /// The current statement of a session, and its waits.
 #[derive(Default)]
 pub struct Watched {
@@ -61,14 +59,5 @@ impl Watched {
     pub(crate) fn current_wait(&self) -> SeenWait {
         let last = self.last_wait.lock();
         last.as_deref().filter(|seen| seen.statement == self.statement()).cloned().unwrap_or_default()
-    }
-}
-
-impl SessionShared {
-    /// For how long its statements were seen to wait for locks. Each look that finds a wait adds the time since the
-    /// look before, so the sum is right for many short waits, but not the part of one of them.
-    #[inline]
-    pub fn lock_wait_total(&self) -> Duration {
-        Duration::from_micros(self.watched.lock_wait_us.load(Ordering::Relaxed))
     }
 }

@@ -6,7 +6,7 @@ use catalog::DescriptorId;
 use catalog::access::Privileges;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
-use exec_state::builtins::void;
+use exec_state::api::void;
 use exec_state::error::out_of_memory;
 use exec_state::large_object_store::{Metadata, PRIVILEGES, SIZE_MAX, Store};
 use exec_state::state::open_objects::OpenObject;

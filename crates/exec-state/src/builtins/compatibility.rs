@@ -3,7 +3,8 @@
 
 use datum::{Datum, Result, Type};
 
-use super::{Call, SessionFunction, function, void};
+use super::definition::{Call, SessionFunction, function};
+use crate::api::void;
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[

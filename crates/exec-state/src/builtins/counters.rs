@@ -3,7 +3,8 @@
 use datum::{Datum, Result};
 use system_views::{Counter, CounterReport};
 
-use super::{Call, SessionFunction, function, void};
+use super::definition::{Call, SessionFunction, function};
+use crate::api::void;
 use crate::state::Measurement;
 use crate::totals::DATABASES;
 

@@ -7,7 +7,7 @@ use catalog::system;
 use datum::builtin::{Builtin, xid8};
 use datum::{Datum, Result, Type};
 
-use super::{Call, SessionFunction, function, unsupported};
+use super::definition::{Call, SessionFunction, function, unsupported};
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[

@@ -4,7 +4,7 @@ use catalog::DatabaseEvent;
 use datum::{Datum, Error, Result};
 use sql_eval::functions::event_triggers::{COMMANDS, DROPPED, REWRITE_OID, REWRITE_REASON, as_records};
 
-use super::{Call, SessionFunction, function};
+use super::definition::{Call, SessionFunction, function};
 
 const EVENT_TRIGGER_PROTOCOL_VIOLATED: &str = "39P03";
 

@@ -3,7 +3,7 @@
 use catalog::idempotency::{ONCE, OUTCOME};
 use datum::{Datum, Result};
 
-use super::{Call, SessionFunction, function};
+use super::definition::{Call, SessionFunction, function};
 use crate::state::AsyncOperation;
 
 /// The functions of this file.

@@ -2,7 +2,7 @@
 
 use datum::{Datum, Error, Result};
 
-use super::{Call, SessionFunction, function};
+use super::definition::{Call, SessionFunction, function};
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[

@@ -5,7 +5,7 @@ use catalog::streams::notes::EMIT_MESSAGE;
 use datum::builtin::Builtin;
 use datum::{Datum, Result};
 
-use super::{Call, SessionFunction, function};
+use super::definition::{Call, SessionFunction, function};
 use crate::state::AsyncOperation;
 
 /// The functions of this file.

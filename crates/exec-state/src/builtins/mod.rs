@@ -7,6 +7,7 @@
 mod compatibility;
 mod counters;
 mod current_session;
+mod definition;
 mod event_triggers;
 mod exactly_once;
 mod large_objects;
@@ -21,11 +22,12 @@ mod waiting;
 use std::sync::LazyLock;
 
 use base::map::HashMap;
-use catalog::{DescriptorId, FIRST_USER_ID, system};
+use catalog::{FIRST_USER_ID, system};
 use datum::semantics::Semantics;
-use datum::{Datum, Error, FormatSettings, Result, Type};
+use datum::{Datum, FormatSettings, Result, Type};
 use system_views::{CatalogCall, CatalogFunction};
 
+use self::definition::{Call, SessionFunction, unsupported};
 use crate::state::{CatalogQuery, StatementSession};
 
 /// The lists of functions, one per file.
@@ -90,61 +92,6 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         }
         None => Err(unsupported(name)),
     }
-}
-
-/// A built-in function that needs the session or its node.
-struct SessionFunction {
-    name: &'static str,
-    body: Body,
-    /// See [`SessionFunction::once_in_row`].
-    is_once_in_row: bool,
-}
-
-type Body = fn(&Call<'_>) -> Result<Datum>;
-
-const fn function(name: &'static str, body: Body) -> SessionFunction {
-    SessionFunction { name, body, is_once_in_row: false }
-}
-
-impl SessionFunction {
-    /// Marks a function that reads or changes the session. If a row is evaluated again, the call is not repeated, and
-    /// gives its first result.
-    const fn once_in_row(self) -> SessionFunction {
-        SessionFunction { is_once_in_row: true, ..self }
-    }
-}
-
-/// One call of a [`SessionFunction`].
-struct Call<'a> {
-    session: &'a StatementSession,
-    name: &'a str,
-    args: &'a [Datum],
-}
-
-impl<'a> Call<'a> {
-    /// The first `N` arguments.
-    fn args<const N: usize>(&self) -> Result<&'a [Datum; N]> {
-        self.args.first_chunk().ok_or_else(|| unsupported(self.name))
-    }
-
-    /// An argument as an OID; 0 if it is none.
-    fn oid(&self, at: usize) -> DescriptorId {
-        DescriptorId(self.args.get(at).and_then(|arg| u32::try_from(arg.as_i64()?).ok()).unwrap_or(0))
-    }
-
-    /// An argument as a text; empty if it is none.
-    fn text(&self, at: usize) -> &'a str {
-        self.args.get(at).and_then(Datum::as_str).unwrap_or_default()
-    }
-}
-
-/// The result of a function that returns `void`. It is not NULL.
-pub fn void() -> Datum {
-    Datum::text("")
-}
-
-fn unsupported(name: &str) -> Error {
-    Error::unsupported(format!("function {name}()"))
 }
 
 impl sql_eval::expr::Session for StatementSession {

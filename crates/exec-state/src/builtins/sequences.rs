@@ -4,7 +4,7 @@ use catalog::access::Privileges;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 
-use super::{Call, SessionFunction, function};
+use super::definition::{Call, SessionFunction, function};
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[

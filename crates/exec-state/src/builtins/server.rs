@@ -3,7 +3,8 @@
 use datum::{Datum, Error, Result, Type};
 use proto::SessionSignal;
 
-use super::{Call, SessionFunction, function, void};
+use super::definition::{Call, SessionFunction, function};
+use crate::api::void;
 use crate::state::Measurement;
 
 /// The functions of this file.

@@ -9,7 +9,8 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use system_views::VirtualContext;
 
-use super::{Call, SessionFunction, function, unsupported, void};
+use super::definition::{Call, SessionFunction, function, unsupported};
+use crate::api::void;
 use crate::state::seeded_random::SeededRandom;
 
 /// The functions of this file.

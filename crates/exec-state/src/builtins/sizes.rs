@@ -6,7 +6,7 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use system_views::TABLESPACES;
 
-use super::{Call, SessionFunction, function};
+use super::definition::{Call, SessionFunction, function};
 use crate::state::Measurement;
 
 /// The functions of this file.

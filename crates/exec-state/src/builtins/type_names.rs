@@ -5,7 +5,7 @@ use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::EvalContext;
 use sql_eval::expr::Session as _;
 
-use super::{Call, SessionFunction, function};
+use super::definition::{Call, SessionFunction, function};
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[

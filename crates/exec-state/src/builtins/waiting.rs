@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use datum::{Datum, Result};
 
-use super::{Call, SessionFunction, function, unsupported};
+use super::definition::{Call, SessionFunction, function, unsupported};
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[

@@ -4,7 +4,7 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 
 use super::{AsyncOperation, StatementSession, read_only};
-use crate::builtins::void;
+use crate::api::void;
 use crate::gateways::Gathered;
 use crate::plan_pins::{OutlineAnswer, StoredPin, first_outline, missing, pin_of};
 

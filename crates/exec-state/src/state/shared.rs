@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use advisory_locks::SessionLocks;
 use base::TxnId;
@@ -520,5 +521,12 @@ impl SessionShared {
     /// The value of [`crate::settings::LAST_COMMIT`].
     pub(super) fn shown_last_commit(&self) -> String {
         self.last_commit.lock().map(to_decimal).unwrap_or_default()
+    }
+
+    /// For how long its statements were seen to wait for locks. Each look that finds a wait adds the time since the
+    /// look before, so the sum is right for many short waits, but not the part of one of them.
+    #[inline]
+    pub fn lock_wait_total(&self) -> Duration {
+        Duration::from_micros(self.watched.lock_wait_us.load(Ordering::Relaxed))
     }
 }

@@ -16,7 +16,7 @@ use sql::BindContext;
 use super::deferred::Deferred;
 use super::measurements::{Measurement, Measurements};
 use super::{RecordedValues, SessionShared};
-use crate::builtins::void;
+use crate::api::void;
 use crate::cancel::CancelHandle;
 use crate::hot_rows::ReadLocking;
 use crate::node::Node;
