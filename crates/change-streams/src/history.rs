@@ -10,6 +10,7 @@ use bytes::Bytes;
 use catalog::Snapshot;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::node::Node;
 use parking_lot::Mutex;
 use txn::{ExportOptions, ExportStream, ExportedVersion, ScanOptions};
 
@@ -22,7 +23,7 @@ const LOST: &str = "the history that the change stream needs is no longer stored
 
 /// What one reader reads with. Its consumer may have another, for the rows of a snapshot.
 pub struct History {
-    pub node: Arc<exec_state::Node>,
+    pub node: Arc<Node>,
     pub memory: Account,
     pub(crate) metrics: Metrics,
     /// Why the last read has to be tried again.
@@ -41,12 +42,12 @@ pub fn to_sql(error: txn::Error) -> Error {
 }
 
 /// A timestamp of the node's clock, as soon as that can give one.
-pub async fn now(node: &exec_state::Node) -> Result<Timestamp> {
+pub async fn now(node: &Node) -> Result<Timestamp> {
     node.coordinator.clock().wait_now().await.map_err(|error| to_sql(error.into()))
 }
 
 impl History {
-    pub fn new(node: Arc<exec_state::Node>) -> History {
+    pub fn new(node: Arc<Node>) -> History {
         let memory = node.memory.child("change stream", node.config.session_bytes_max);
         History { metrics: Metrics::new(&node.metrics), node, memory, obstacle: Mutex::default() }
     }

@@ -15,7 +15,7 @@ use catalog::streams::Lsn;
 use catalog::streams::notes::{Message, Note, PartOf, TableEvent};
 use catalog::{DescriptorId, corrupt};
 use datum::Result;
-use exec_state::unique_order::{self, KeyMoves, Order};
+use exec_state::basics::unique_order::{self, KeyMoves, Order};
 use serde::{Deserialize, Serialize};
 
 use crate::epoch::{Epoch, Selection};

@@ -7,6 +7,7 @@ use base::Timestamp;
 use catalog::DescriptorId;
 use catalog::streams::Lsn;
 use datum::{Error, Result};
+use exec_state::node::Node;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -62,7 +63,7 @@ pub struct Reader {
 
 impl Reader {
     /// Starts to read.
-    pub fn start(node: &Arc<exec_state::Node>, options: ReaderOptions) -> Reader {
+    pub fn start(node: &Arc<Node>, options: ReaderOptions) -> Reader {
         let (sender, batches) = mpsc::channel(1);
         let history = Arc::new(History::new(node.clone()));
         let mut task = Task {

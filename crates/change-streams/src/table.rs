@@ -7,7 +7,7 @@ use bytes::Bytes;
 use catalog::{IndexLayout, SessionCatalog, Snapshot, TableDescriptor, TableLayout};
 use datum::Result;
 use datum::row::Decoder;
-use exec_state::unique_order::KeyMoves;
+use exec_state::basics::unique_order::KeyMoves;
 use sql_eval::{EvalContext, Expr};
 
 use crate::event::{Row, RowChange};

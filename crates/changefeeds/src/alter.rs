@@ -9,7 +9,7 @@ use base::Key;
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::changefeeds::FeedAlteration;
+use exec_state::services::changefeeds::FeedAlteration;
 use jobs::{Definition, JobId, decode, encode};
 
 use crate::address::Address;

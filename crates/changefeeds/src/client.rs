@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use base::Timestamp;
 use datum::{Batch, Datum, Result};
-use exec_state::changefeeds::FeedRows;
+use exec_state::node::Node;
+use exec_state::services::changefeeds::FeedRows;
 use proto::BoxFuture;
 
 use crate::envelope::resolved_text;
@@ -25,7 +26,7 @@ pub(crate) struct ClientFeed {
 }
 
 impl ClientFeed {
-    pub fn start(node: &Arc<exec_state::Node>, spec: Spec, options: Options) -> ClientFeed {
+    pub fn start(node: &Arc<Node>, spec: Spec, options: Options) -> ClientFeed {
         let (position, spec) = (Position::first(&spec), Arc::new(spec));
         let every = options.resolved.map(|every| every.max(options.checkpoint_every.unwrap_or_default()));
         ClientFeed {

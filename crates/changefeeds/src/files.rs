@@ -15,6 +15,7 @@ use base::{NodeId, Timestamp};
 use datum::datetime::{Civil, civil_from_timestamp};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::basics::time::to_postgres;
 use external_storage::Store;
 use jobs::JobId;
 use proto::BoxFuture;
@@ -82,8 +83,7 @@ impl Sink for FileSink {
 impl Partitioning {
     /// The folders, and the timestamp in 33 digits.
     fn start_of_name(self, at: Timestamp) -> String {
-        let Civil { year, month, day, hour, minute, second, .. } =
-            civil_from_timestamp(exec_state::to_postgres(at.wall));
+        let Civil { year, month, day, hour, minute, second, .. } = civil_from_timestamp(to_postgres(at.wall));
         let folder = match self {
             Partitioning::Daily => format!("{year:04}-{month:02}-{day:02}/"),
             Partitioning::Hourly => format!("{year:04}-{month:02}-{day:02}/{hour:02}/"),

@@ -31,6 +31,7 @@ use std::sync::Arc;
 use change_streams::{now, to_sql};
 use datum::Error;
 use datum::error::sqlstate;
+use exec_state::node::Node;
 use external_storage::Stores;
 use jobs::Kinds;
 
@@ -47,7 +48,7 @@ const KIND: &str = "CHANGEFEED";
 /// What a [`Service`] is built from.
 pub struct Parts {
     /// The SQL layer of this node.
-    pub node: Arc<exec_state::Node>,
+    pub node: Arc<Node>,
     /// The id of the cluster.
     pub cluster: u128,
     /// Resolves `external://` URLs.
@@ -77,7 +78,7 @@ impl Service {
         kinds.workers.push((KIND, Arc::new(delivery::FeedWorker(self.clone()))));
     }
 
-    fn node(&self) -> &Arc<exec_state::Node> {
+    fn node(&self) -> &Arc<Node> {
         &self.parts.node
     }
 }

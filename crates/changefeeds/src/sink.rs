@@ -190,7 +190,7 @@ impl Remote {
     /// # Errors
     /// 42501 if the operator does not allow it.
     pub fn check_destination(&self, host: &Host) -> Result<()> {
-        exec_state::check_destination(&self.dialer, host)
+        exec_state::node::check_destination(&self.dialer, host)
     }
 }
 

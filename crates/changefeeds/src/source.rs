@@ -14,6 +14,7 @@ use base::Timestamp;
 use catalog::{DescriptorId, Snapshot};
 use change_streams::{Commit, DELAY, Event, History, Lsn, Reader, ReaderOptions, RowChange, Table};
 use datum::{Error, Result};
+use exec_state::node::Node;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -54,12 +55,7 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    pub fn start(
-        node: &Arc<exec_state::Node>,
-        spec: Arc<Spec>,
-        options: Options,
-        position: Position,
-    ) -> Source {
+    pub fn start(node: &Arc<Node>, spec: Arc<Spec>, options: Options, position: Position) -> Source {
         let (sender, chunks) = mpsc::channel(1);
         let mut task = Task {
             history: History::new(node.clone()),

@@ -8,6 +8,7 @@ use base::Timestamp;
 use base::metrics::{Counter, FloatGauge, Gauge, Registry};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::node::Node;
 use jobs::{JobId, JobStatus, State};
 use proto::BoxFuture;
 
@@ -32,7 +33,7 @@ pub struct Feed {
 }
 
 /// The feeds of the cluster as this node has last seen them, in the order of their ids.
-pub fn list(node: &exec_state::Node) -> Vec<Feed> {
+pub fn list(node: &Node) -> Vec<Feed> {
     let (now, jobs) = (node.env.clock().wall(), node.durable_jobs.watch_jobs());
     let jobs = jobs.borrow();
     let feed = |job: &JobStatus| {

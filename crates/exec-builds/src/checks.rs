@@ -9,7 +9,7 @@ use datum::settings::ByteaOutput;
 use datum::{Batch, Datum, Result, Type};
 use exec_operators::Cx;
 use exec_operators::dml::foreign_keys;
-use exec_state::error::corrupt;
+use exec_state::basics::error::corrupt;
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 use txn::ScanOptions;

@@ -9,12 +9,13 @@ use catalog::{DescriptorId, SessionCatalog, Snapshot, encoding};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_operators::{Calls, Cx, RoutineRunner, StatementState, TxHandle};
-use exec_state::api::Startup;
-use exec_state::hot_rows::ReadLocking;
+use exec_state::basics::api::Startup;
 use exec_state::node::Node;
-use exec_state::settings::{Identity, Settings};
-use exec_state::state::builds::records::{Details, Origin};
-use exec_state::state::{FixedRole, SessionShared, StatementSession, Tx};
+use exec_state::node::hot_rows::ReadLocking;
+use exec_state::session::builds::records::{Details, Origin};
+use exec_state::session::settings::{Identity, Settings};
+use exec_state::session::{FixedRole, SessionShared};
+use exec_state::transaction::{StatementSession, Tx};
 use proto::BoxFuture;
 
 /// The setting with the number of rows or keys in one transaction of a build.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use base::backoff::Backoff;
 use catalog::DescriptorId;
 use datum::Result;
-use exec_state::table_locks::{Fence, Mode, Wait};
+use exec_state::transaction::table_locks::{Fence, Mode, Wait};
 use table_locks::{Options, StrongLock};
 use tokio::time::{Instant, sleep, timeout};
 

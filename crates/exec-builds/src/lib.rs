@@ -39,7 +39,8 @@ use catalog::{DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::node::Node;
-use exec_state::state::{SessionShared, Tx};
+use exec_state::session::SessionShared;
+use exec_state::transaction::Tx;
 use proto::ScanRows;
 use txn::ScanOptions;
 

@@ -7,7 +7,7 @@ use catalog::{Descriptor, Snapshot, TableDescriptor, encoding};
 use datum::Result;
 use datum::volatility::Volatility;
 use datum::wire::Wire as _;
-use exec_state::error::corrupt;
+use exec_state::basics::error::corrupt;
 use exec_state::node::Node;
 use sql_eval::function::Function;
 use sql_eval::{Expr, routine};

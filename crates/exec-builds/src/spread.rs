@@ -4,7 +4,7 @@
 use base::Key;
 use catalog::Place;
 use datum::Result;
-use exec_state::sample_source::{SampleSource, stored_rows};
+use exec_state::transaction::analyzer::sample_source::{SampleSource, stored_rows};
 use proto::BoxFuture;
 
 use super::context::BuildContext;

@@ -6,9 +6,9 @@ use std::ops::Range;
 use base::{NodeId, Span};
 use bytes::Bytes;
 use catalog::TableSpans;
-use exec_state::key_sums::{Sums, bucket};
-use exec_state::range_parts::{RangeMap, hull};
-use exec_state::state::builds::records::{Checkpoint, Copying, Following, Position};
+use exec_state::basics::key_sums::{Sums, bucket};
+use exec_state::node::range_parts::{RangeMap, hull};
+use exec_state::session::builds::records::{Checkpoint, Copying, Following, Position};
 use jobs::{NewPiece, Result, Run, Stage, decode, encode};
 use proto::BoxFuture;
 

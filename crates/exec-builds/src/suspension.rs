@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use catalog::DescriptorId;
 use datum::Result;
 use exec_state::node::Node;
-use exec_state::state::Tx;
-use exec_state::state::builds::Build;
-use exec_state::table_locks::{Fence, Mode, Wait};
+use exec_state::session::builds::Build;
+use exec_state::transaction::Tx;
+use exec_state::transaction::table_locks::{Fence, Mode, Wait};
 use proto::BoxFuture;
 use table_locks::{StrongLock, stops_writers};
 

@@ -7,8 +7,8 @@
 
 use base::Key;
 use base::memory::Reservation;
-use exec_state::error::{corrupt, from_txn};
-use exec_state::planted::{self, Bug};
+use exec_state::basics::error::{corrupt, from_txn};
+use exec_state::basics::planted::{self, Bug};
 use jobs::{PieceRun, Result};
 use txn::{Entries, ExistingKeys, LoadError, LoadOptions, Loader, Sorter};
 

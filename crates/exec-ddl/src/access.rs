@@ -6,7 +6,7 @@ use base::version::Version;
 use catalog::access::{Access, Acl, Object, ObjectKind};
 use catalog::*;
 use datum::{Error, Result};
-use exec_state::api::Severity;
+use exec_state::basics::api::Severity;
 
 use super::Ddl;
 

@@ -10,6 +10,7 @@ use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{Datum, Error, Result, Type};
 use exec_operators::eval_rows;
+use exec_state::basics::expressions;
 use sql::statement::*;
 use sql_eval::Expr;
 
@@ -345,7 +346,7 @@ impl Ddl<'_> {
         let at = old.column_ordinal(id).ok_or_else(|| Error::internal("the column does not exist"))?;
         let name = old.columns[at].name.clone();
         let mentions = |text: &str| -> Result<bool> {
-            Ok(exec_state::expressions::over_table(text, old, &catalog)?.columns().contains(&(at as u32)))
+            Ok(expressions::over_table(text, old, &catalog)?.columns().contains(&(at as u32)))
         };
         if old.ttl.get(TTL_EXPRESSION).map_or(Ok(false), mentions)? {
             self.drop_ttl_over(old, &name, cascade).await?;
@@ -501,8 +502,7 @@ impl Ddl<'_> {
                 }
                 if !spec.not_valid {
                     // An earlier action of this statement may have moved the columns since it was bound.
-                    let expr =
-                        exec_state::expressions::over_table(&expr.text, &old, &self.state.session.catalog)?;
+                    let expr = expressions::over_table(&expr.text, &old, &self.state.session.catalog)?;
                     self.check_rows(&old, &name, &expr).await?;
                 }
                 self.put_table(new)?;

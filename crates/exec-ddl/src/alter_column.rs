@@ -6,6 +6,7 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{ColumnType, Error, Result, Type};
+use exec_state::basics::expressions;
 use sql::Renaming;
 use sql::statement::SequenceOptions;
 use sql_eval::Expr;
@@ -274,9 +275,9 @@ fn print_expressions(
 ) -> Result<()> {
     let printed = table.clone();
     for text in expression_texts(table) {
-        let expr = exec_state::expressions::over_table(text, bound, catalog)?;
+        let expr = expressions::over_table(text, bound, catalog)?;
         if is_chosen(text, &expr) {
-            *text = exec_state::expressions::rewritten(text, &expr, &printed);
+            *text = expressions::rewritten(text, &expr, &printed);
         }
     }
     Ok(())
@@ -305,14 +306,14 @@ fn check_expressions(new: &TableDescriptor, at: usize, catalog: &SessionCatalog)
     });
     super::ttl::check_expression(new, catalog)?;
     for check in &new.checks {
-        exec_state::expressions::over_table(&check.expr, new, catalog)?;
+        expressions::over_table(&check.expr, new, catalog)?;
     }
     let immutable = generated
         .map(|text| (text, "generation expression is not immutable"))
         .chain(predicates.map(|text| (text, "functions in index predicate must be marked IMMUTABLE")))
         .chain(keys.map(|text| (text, "functions in index expression must be marked IMMUTABLE")));
     for (text, message) in immutable {
-        let expr = exec_state::expressions::over_table(text, new, catalog)?;
+        let expr = expressions::over_table(text, new, catalog)?;
         if expr.columns().contains(&(at as u32)) && expr.declared_volatility() != Volatility::Immutable {
             return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
         }
@@ -326,7 +327,7 @@ fn retype_index_keys(new: &mut TableDescriptor, catalog: &SessionCatalog) -> Res
     for index in &mut new.indexes {
         for (at, key) in index.keys.iter_mut().enumerate() {
             if let IndexKeyKind::Expression(text, ty) = &mut key.what {
-                let now = exec_state::expressions::over_table(text, &shape, catalog)?.ty();
+                let now = expressions::over_table(text, &shape, catalog)?.ty();
                 if now != ty.ty {
                     *ty = now.into();
                 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::expressions::{default_value, over_table, rewritten};
+use exec_state::basics::expressions::{default_value, over_table, rewritten};
 use sql::statement::*;
 
 use super::Ddl;

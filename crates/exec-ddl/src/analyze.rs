@@ -5,9 +5,9 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::analyzer::Analyzer;
-use exec_state::api::Severity;
-use exec_state::counters::Analysis;
+use exec_state::basics::api::Severity;
+use exec_state::observation::counters::Analysis;
+use exec_state::transaction::analyzer::Analyzer;
 use sql::statement::Maintained;
 use system_views::CounterReport;
 

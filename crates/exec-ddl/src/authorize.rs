@@ -4,8 +4,8 @@ use catalog::access::{Authority, ObjectKind, Privileges, Rights};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result};
-use exec_state::error::denied;
-use exec_state::state::StatementSession;
+use exec_state::basics::error::denied;
+use exec_state::transaction::StatementSession;
 use sql::statement::*;
 
 use super::Ddl;

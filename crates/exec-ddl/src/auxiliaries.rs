@@ -5,8 +5,8 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::error::denied;
-use exec_state::state::firing_event::FiringEvent;
+use exec_state::basics::error::denied;
+use exec_state::session::firing_event::FiringEvent;
 use sql::statement::{AuxiliaryChange, NameChange, Reindex, ReindexTarget};
 
 use super::Ddl;

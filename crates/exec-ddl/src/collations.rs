@@ -7,8 +7,9 @@ use catalog::*;
 use datum::collation::{Collation, DEFAULT_OID, Definition};
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
-use exec_state::api::Severity;
-use exec_state::error::denied;
+use exec_state::basics::api::Severity;
+use exec_state::basics::error::denied;
+use exec_state::basics::expressions;
 use sql::statement::{CreateCollation, CreateView, NameChange};
 use sql_eval::Expr;
 
@@ -292,8 +293,7 @@ impl Ddl<'_> {
             self.refresh();
             child = self.table(child.id)?;
             for check in child.checks.iter().filter(|check| !check.not_valid) {
-                let expr =
-                    exec_state::expressions::over_table(&check.expr, &child, &self.state.session.catalog)?;
+                let expr = expressions::over_table(&check.expr, &child, &self.state.session.catalog)?;
                 self.check_rows(&child, &check.name, &expr).await?;
             }
         }

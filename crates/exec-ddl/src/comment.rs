@@ -3,6 +3,7 @@
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::node::sequence;
 use sql::statement::CommentObject;
 
 use super::Ddl;
@@ -26,7 +27,7 @@ impl Ddl<'_> {
                 return Ok(());
             }
             CommentObject::Index(table, index) => {
-                table.index(*index).map(|i| i.oid).ok_or_else(|| exec_state::sequence::undefined(table.id))?
+                table.index(*index).map(|i| i.oid).ok_or_else(|| sequence::undefined(table.id))?
             }
             CommentObject::LargeObject(oid) => return self.comment_large_object(*oid, text).await,
             CommentObject::Routine(routine) => routine.id,

@@ -7,8 +7,8 @@
 use catalog::TableDescriptor;
 use datum::volatility::Volatility;
 use datum::{ColumnType, Type};
-use exec_state::planted::{self, Bug};
-use exec_state::state::Tx;
+use exec_state::basics::planted::{self, Bug};
+use exec_state::transaction::Tx;
 use sql::Statement;
 use sql::statement::*;
 use sql_eval::Expr;

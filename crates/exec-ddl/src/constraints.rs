@@ -9,7 +9,8 @@ use datum::{Datum, Error, Result, Type};
 use exec_builds::checks::ForeignKeyCheck;
 use exec_builds::portable::expr_bytes;
 use exec_operators::dml::{existing_rows, foreign_keys};
-use exec_state::state::builds::records::Work;
+use exec_state::basics::expressions;
+use exec_state::session::builds::records::Work;
 use sql::statement::{AlterAction, AlterTable, ConstraintSpec, IndexSpec};
 
 use super::Ddl;
@@ -139,8 +140,7 @@ impl Ddl<'_> {
             );
             self.refresh();
             for check in table.checks.iter().filter(|check| !check.not_valid) {
-                let expr =
-                    exec_state::expressions::over_table(&check.expr, &table, &self.state.session.catalog)?;
+                let expr = expressions::over_table(&check.expr, &table, &self.state.session.catalog)?;
                 let column = |at: &u32| table.columns.get(*at as usize);
                 if expr.columns().iter().filter_map(column).any(|c| retyped.contains(&c.id)) {
                     self.check_rows(&table, &check.name, &expr).await?;

@@ -6,7 +6,8 @@ use std::sync::atomic::Ordering;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
-use exec_state::audit_classes::Classes;
+use exec_state::basics::{expressions, table_key};
+use exec_state::session::audit_classes::Classes;
 use sql::statement::*;
 
 use super::Ddl;
@@ -127,7 +128,7 @@ impl Ddl<'_> {
         let is_stored = |c: &ColumnDescriptor| matches!(c.generated, Generated::Stored { .. });
         for column in &table.columns {
             let Generated::Stored { expr } = &column.generated else { continue };
-            let expr = exec_state::expressions::over_table(expr, table, &self.state.session.catalog)?;
+            let expr = expressions::over_table(expr, table, &self.state.session.catalog)?;
             for other in expr.columns().iter().filter_map(|i| table.columns.get(*i as usize)) {
                 if is_stored(other) {
                     return Err(Error::new(
@@ -452,7 +453,7 @@ impl Ddl<'_> {
         }
         let has_key = match *period {
             true => parent_ref.temporal_key(&there).is_some(),
-            false => exec_state::table_key::can_be_referenced(self.catalog(), parent_ref, &there),
+            false => table_key::can_be_referenced(self.catalog(), parent_ref, &there),
         };
         if !has_key {
             return Err(Error::new(

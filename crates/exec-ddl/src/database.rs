@@ -5,10 +5,11 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::error::denied;
-use exec_state::limits::LimitKind;
-use exec_state::settings::is_for_superusers;
-use exec_state::state::identity::{check_setting, ignores_change};
+use exec_state::basics::error::denied;
+use exec_state::node::tokens;
+use exec_state::session::limits::LimitKind;
+use exec_state::session::setting_rights::{check_setting, ignores_change};
+use exec_state::session::settings::{Settings, is_for_superusers};
 use sql::statement::{AlterDatabase, NameChange};
 
 use super::Ddl;
@@ -147,8 +148,8 @@ impl Ddl<'_> {
                 next.values.retain(|(name, _)| !name.eq_ignore_ascii_case(setting));
                 if let Some(value) = text {
                     // Checks the value as SET does.
-                    exec_state::settings::Settings::default().set_default(setting, &value)?;
-                    exec_state::state::tokens::check_token(self.node, setting, Some(&value))?;
+                    Settings::default().set_default(setting, &value)?;
+                    tokens::check_token(self.node, setting, Some(&value))?;
                     next.values.push((setting.to_owned(), value));
                 }
             }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use catalog::Descriptor;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::session::settings;
 
 use super::Ddl;
 use super::table_options::invalid;
@@ -30,7 +31,7 @@ impl Ddl<'_> {
 }
 
 fn flag(option: &str, value: &str, default: bool) -> Result<bool> {
-    exec_state::settings::parse_bool(value)
+    settings::parse_bool(value)
         .or((value == "default").then_some(default))
         .ok_or_else(|| Error::new(sqlstate::SYNTAX_ERROR, format!("{option} requires a Boolean value")))
 }

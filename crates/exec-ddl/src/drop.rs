@@ -7,6 +7,7 @@ use std::time::Duration;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::basics::api::Severity;
 use proto::SessionSignal;
 use sql::statement::{Drop, DropObject};
 
@@ -126,7 +127,7 @@ impl Ddl<'_> {
                 let detail: Vec<String> =
                     many.iter().map(|what| format!("drop cascades to {what}")).collect();
                 self.shared.notice(
-                    exec_state::api::Severity::Notice,
+                    Severity::Notice,
                     Error::new(sqlstate::SUCCESSFUL_COMPLETION, message).detail(detail.join("\n")),
                 );
             }

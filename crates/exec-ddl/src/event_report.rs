@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use catalog::access::{Access, ObjectKind};
 use catalog::{Descriptor, DescriptorId, SessionCatalog};
 use datum::Datum;
+use exec_state::transaction::statement::audited_objects;
 use sql::Statement;
 use sql::statement::*;
 use system_views::{Address, addresses};
@@ -67,7 +68,7 @@ impl EventReport<'_> {
     /// The rows of `pg_event_trigger_dropped_objects()`. Those that the statement names come first.
     pub fn dropped_objects(&self) -> Vec<Vec<Datum>> {
         let (mut named, mut others) = (Vec::new(), Vec::new());
-        let targets = exec_state::audit::targets(self.statement).0;
+        let targets = audited_objects::targets(self.statement).0;
         for id in &self.written {
             let holder = self.before.snapshot.get(*id).and_then(Descriptor::attached_to).unwrap_or(*id);
             let is_gone = self.after.snapshot.get(holder).is_none();
@@ -162,7 +163,7 @@ impl EventReport<'_> {
             S::Comment { object: CommentObject::Schema(name), .. } => {
                 snapshot.schema(database, name).map(|it| whole(it.id)).unwrap_or_default()
             }
-            other => match exec_state::audit::targets(other).0.first() {
+            other => match audited_objects::targets(other).0.first() {
                 Some(id) => whole(*id),
                 None => {
                     let noun = self.tag.split_once(' ').map_or("", |(_, noun)| noun).to_ascii_lowercase();

@@ -8,7 +8,8 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::extensions::{self, EXTENSIONS, Extension, PLPGSQL};
 use datum::{Error, Result};
-use exec_state::error::denied;
+use exec_state::basics::error::denied;
+use exec_state::basics::expressions;
 use sql::statement::ExtensionChange;
 use sql_eval::Expr;
 
@@ -348,8 +349,7 @@ impl Ddl<'_> {
             let of = self.describe(table.id);
             let mut add = |what: String, dependent| found.push((what, table.id, dependent));
             let uses = |text: &String| {
-                exec_state::expressions::over_table(text, table, catalog)
-                    .is_ok_and(|expr| expr.any(&is_member))
+                expressions::over_table(text, table, catalog).is_ok_and(|expr| expr.any(&is_member))
             };
             for index in &table.indexes {
                 let in_key =

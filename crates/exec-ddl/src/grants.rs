@@ -6,8 +6,8 @@ use catalog::access::{Acl, AclItem, DefaultPrivileges, Object, ObjectKind, PUBLI
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Severity;
-use exec_state::error::denied;
+use exec_state::basics::api::Severity;
+use exec_state::basics::error::denied;
 use sql::statement::{Grant, GrantChange, GrantObjects};
 
 use super::Ddl;

@@ -4,7 +4,7 @@
 //! the difference between two descriptors, because some DDL writes an unchanged descriptor just to stop its writers.
 
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
-use exec_state::state::Dependence;
+use exec_state::transaction::own_catalog::Dependence;
 use sql::Statement;
 use sql::statement::*;
 

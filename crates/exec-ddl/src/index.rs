@@ -12,7 +12,8 @@ use exec_operators::dml::existing_rows::duplicated;
 use exec_operators::dml::writer::Entry;
 use exec_operators::dml::{RowWriter, exclusion, unique};
 use exec_operators::{AsOwner, Cx};
-use exec_state::state::BlockingBuild;
+use exec_state::basics::error::out_of_memory;
+use exec_state::session::BlockingBuild;
 use sql::statement::*;
 use txn::Read;
 
@@ -173,7 +174,7 @@ async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>)
         let is_exclusion = table.index(index).is_some_and(IndexDescriptor::is_exclusion);
         for row in rows.rows().filter(|_| !is_exclusion) {
             if let Some(prefix) = unique::prefix(table, &layout.secondary[at], row, cx).await? {
-                memory.grow(prefix.as_bytes().len() as u64 + 64).map_err(exec_state::error::out_of_memory)?;
+                memory.grow(prefix.as_bytes().len() as u64 + 64).map_err(out_of_memory)?;
                 if !prefixes.insert(prefix) {
                     return Err(duplicated(table, index, row, cx)?);
                 }

@@ -7,7 +7,8 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::semantics::unmarked;
 use datum::{ColumnType, Error, Result};
-use exec_state::api::Severity;
+use exec_state::basics::api::Severity;
+use exec_state::basics::expressions;
 use sql::statement::{IndexKeySpecKind, InheritanceChange, NewInheritance};
 
 use super::Ddl;
@@ -294,7 +295,7 @@ impl Ddl<'_> {
             return Ok(true);
         }
         if validate {
-            let expr = exec_state::expressions::over_table(&check.expr, &table, &self.state.session.catalog)?;
+            let expr = expressions::over_table(&check.expr, &table, &self.state.session.catalog)?;
             self.check_rows(&table, name, &expr).await?;
         }
         let oid = self.next_id().await?;

@@ -4,7 +4,7 @@ use catalog::DescriptorId;
 use catalog::access::Acl;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::large_object_store::{Metadata, PRIVILEGES, Store};
+use exec_state::transaction::large_object_store::{Metadata, PRIVILEGES, Store};
 use sql::statement::GrantChange;
 
 use super::Ddl;

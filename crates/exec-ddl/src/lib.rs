@@ -80,9 +80,10 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_operators::{Cx, StatementState, TxHandle};
-use exec_state::api::Severity;
+use exec_state::basics::api::Severity;
 use exec_state::node::Node;
-use exec_state::state::{SessionShared, StatementSession};
+use exec_state::session::SessionShared;
+use exec_state::transaction::StatementSession;
 use proto::BoxFuture;
 use sql::Statement;
 
@@ -329,7 +330,7 @@ impl Ddl<'_> {
 
     /// The current version of a table.
     pub fn table(&self, id: DescriptorId) -> Result<Arc<TableDescriptor>> {
-        self.catalog().table_by_id(id).cloned().ok_or_else(|| exec_state::sequence::undefined(id))
+        self.catalog().table_by_id(id).cloned().ok_or_else(|| exec_state::node::sequence::undefined(id))
     }
 
     pub fn notice(&self, code: &'static str, message: impl Into<String>) {

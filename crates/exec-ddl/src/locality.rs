@@ -8,8 +8,8 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_operators::dml::boxed;
-use exec_state::api::Severity;
-use exec_state::expressions::{default_value, over_table, rewritten};
+use exec_state::basics::api::Severity;
+use exec_state::basics::expressions::{default_value, over_table, rewritten};
 use sql::statement::AlterTable;
 use sql_eval::Expr;
 

@@ -19,11 +19,11 @@ use datum::Result;
 use datum::error::sqlstate;
 use exec_builds::Partner;
 use exec_operators::Cx;
-use exec_state::state::{StatementSession, Tx};
-use exec_state::table_locks::Mode::{
+use exec_state::transaction::table_locks::Mode::{
     self, AccessExclusive, Exclusive, Share, ShareRowExclusive, ShareUpdateExclusive,
 };
-use exec_state::table_locks::{Fence, Locker, Wait};
+use exec_state::transaction::table_locks::{Fence, Locker, Wait};
+use exec_state::transaction::{StatementSession, Tx};
 use sql::Statement;
 use sql::statement::*;
 

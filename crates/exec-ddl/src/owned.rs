@@ -7,7 +7,7 @@ use catalog::access::{Access, Acl, DefaultPrivileges, Object, ObjectKind};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::error::denied;
+use exec_state::basics::error::denied;
 use sql::statement::{Drop, DropObject};
 
 use super::Ddl;

@@ -9,7 +9,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_operators::dml::existing_rows::outside_partition;
 use exec_operators::dml::routing::PartitionConstraint;
-use exec_state::state::builds::records::Work;
+use exec_state::session::builds::records::Work;
 
 use super::Ddl;
 use super::inheritance::{check_fits, mismatch, shared_checks, wrong_type};

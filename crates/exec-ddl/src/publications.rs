@@ -9,7 +9,7 @@ use catalog::{
 };
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::expressions::{over_table, rewritten};
+use exec_state::basics::expressions::{over_table, rewritten};
 use sql::statement::{NameChange, PublicationAction, PublicationChange, PublicationOptions};
 
 use super::Ddl;

@@ -9,7 +9,7 @@ use base::Span;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
-use exec_state::expressions::over_table;
+use exec_state::basics::expressions::over_table;
 use sql::Statement;
 use sql::statement::{AlterType, NameChange};
 

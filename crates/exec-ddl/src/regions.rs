@@ -10,7 +10,8 @@ use datum::error::sqlstate;
 use datum::regions::REGIONS_MAX;
 use datum::{Error, Result};
 use exec_operators::dml::boxed;
-use exec_state::api::Severity;
+use exec_state::basics::api::Severity;
+use exec_state::transaction::placing;
 use sql::statement::RegionChange;
 
 use super::Ddl;
@@ -80,7 +81,7 @@ impl Ddl<'_> {
         let id = self.next_id().await?;
         self.tx.put_descriptor(
             id,
-            Descriptor::Reservation(Arc::new(exec_state::regions::former_places(id, database.id, regions))),
+            Descriptor::Reservation(Arc::new(placing::former_places(id, database.id, regions))),
         )
     }
 

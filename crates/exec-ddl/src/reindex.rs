@@ -12,8 +12,9 @@ use std::sync::Arc;
 use catalog::{DescriptorId, IndexDescriptor, RelationKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Severity;
-use exec_state::error::denied;
+use exec_state::basics::api::Severity;
+use exec_state::basics::error::denied;
+use exec_state::node::sequence;
 use sql::statement::{Reindex, ReindexTarget};
 
 use super::Ddl;
@@ -141,8 +142,7 @@ impl Ddl<'_> {
     }
 
     fn index_with_table(&self, oid: DescriptorId) -> Result<(Arc<TableDescriptor>, IndexDescriptor)> {
-        let (table, index) =
-            self.catalog().index_by_oid(oid).ok_or_else(|| exec_state::sequence::undefined(oid))?;
+        let (table, index) = self.catalog().index_by_oid(oid).ok_or_else(|| sequence::undefined(oid))?;
         Ok((table.clone(), index.clone()))
     }
 

@@ -5,7 +5,7 @@ use catalog::{
 };
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Severity;
+use exec_state::basics::api::Severity;
 use sql::statement::IdentityChoice;
 
 use super::Ddl;

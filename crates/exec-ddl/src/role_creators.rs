@@ -2,7 +2,7 @@
 
 use catalog::{Compatibility, DescriptorId, RoleDescriptor};
 use datum::Result;
-use exec_state::error::denied;
+use exec_state::basics::error::denied;
 use sql::statement::{MembershipOptions, RoleOptions};
 
 use super::Ddl;

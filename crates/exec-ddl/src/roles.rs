@@ -5,8 +5,9 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
-use exec_state::api::Severity;
-use exec_state::error::denied;
+use exec_state::basics::api::Severity;
+use exec_state::basics::error::denied;
+use exec_state::basics::table_key;
 use security::scram::Verifier;
 use sql::statement::{GrantChange, MembershipOptions, RoleOptions};
 
@@ -207,11 +208,9 @@ impl Ddl<'_> {
             // Every session must read the same moment, whatever its time zone and date style.
             let moment = datum::text::from_text(until, Type::TimestampTz.into(), &self.state.session.format);
             role.valid_until = Some(match moment {
-                Ok(moment) => exec_state::table_key::show(
-                    &moment,
-                    Type::TimestampTz,
-                    datum::settings::default_settings(),
-                ),
+                Ok(moment) => {
+                    table_key::show(&moment, Type::TimestampTz, datum::settings::default_settings())
+                }
                 // A text that is no time counts as expired.
                 Err(error) => self.tolerate(error).map(|()| until.clone())?,
             });

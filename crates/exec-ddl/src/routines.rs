@@ -5,8 +5,8 @@ use std::sync::Arc;
 use catalog::{Descriptor, DescriptorId, RoutineDescriptor, RoutineKind};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
-use exec_state::error::denied;
-use exec_state::state::identity::check_setting;
+use exec_state::basics::error::denied;
+use exec_state::session::setting_rights::check_setting;
 use sql::statement::{CreateRoutine, NameChange};
 
 use super::Ddl;

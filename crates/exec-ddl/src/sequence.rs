@@ -5,8 +5,8 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
-use exec_state::sequence::{SequenceState, type_bounds};
-use exec_state::table_locks::Locker;
+use exec_state::node::sequence::{SequenceState, type_bounds};
+use exec_state::transaction::table_locks::Locker;
 use sql::statement::*;
 
 use super::Ddl;

@@ -7,8 +7,8 @@ use catalog::generated_names::{choose, joined};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Severity;
-use exec_state::expressions;
+use exec_state::basics::api::Severity;
+use exec_state::basics::expressions;
 
 use super::Ddl;
 

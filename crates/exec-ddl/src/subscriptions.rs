@@ -3,7 +3,7 @@
 use catalog::{DatabaseDescriptor, DescriptorId};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::subscriptions::Caller;
+use exec_state::services::subscriptions::Caller;
 
 use super::Ddl;
 

@@ -6,7 +6,7 @@ use catalog::{DatabaseDescriptor, DescriptorId, system};
 use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Severity;
+use exec_state::basics::api::Severity;
 use proto::ScanRows;
 use restore::DatabaseCopy;
 use txn::ScanOptions;

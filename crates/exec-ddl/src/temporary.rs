@@ -6,6 +6,7 @@ use std::sync::Arc;
 use base::{Key, Span};
 use catalog::*;
 use datum::Result;
+use exec_state::transaction::temporary;
 use proto::BoxFuture;
 use sql::statement::NewName;
 use txn::{OwnWrites, ScanOptions};
@@ -58,7 +59,7 @@ impl Ddl<'_> {
     /// DISCARD TEMP.
     pub fn discard_temporary(&mut self) -> Result<()> {
         match self.shared.temporary() {
-            Some(schema) => exec_state::temporary::remove_content(&mut self.tx, schema),
+            Some(schema) => temporary::remove_content(&mut self.tx, schema),
             None => Ok(()),
         }
     }

@@ -6,7 +6,8 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_operators::triggers::Operation;
-use exec_state::error::denied;
+use exec_state::basics::error::denied;
+use exec_state::transaction::deferred;
 use sql::statement::{self, TriggerAction, TriggerChange};
 use sql_eval::Expr;
 
@@ -154,7 +155,7 @@ impl Ddl<'_> {
     pub(super) fn require_no_pending_checks(&self, table: &TableDescriptor, name: &str) -> Result<()> {
         let Some(key) = table.foreign_keys.iter().find(|key| key.name == name) else { return Ok(()) };
         let mut oids = Vec::new();
-        exec_state::state::deferred::add_with_parts(&self.tx.catalog, table, key.oid, &mut oids);
+        deferred::add_with_parts(&self.tx.catalog, table, key.oid, &mut oids);
         let deferred = self.tx.effects.deferred.lock();
         if let Some(check) = deferred.checks.iter().find(|check| oids.contains(&check.constraint)) {
             return Err(pending_events(&check.table, "ALTER TABLE"));

@@ -1,6 +1,6 @@
 //! Row TTL in CREATE TABLE and ALTER TABLE: its options, its hidden column, and the columns that its expression needs.
 //!
-//! This only changes the table's descriptor. The schedule follows at the commit ([`exec_state::row_ttl`]).
+//! This only changes the table's descriptor. The schedule follows at the commit ([`exec_state::transaction::row_ttl`]).
 
 use catalog::backup::{Mention, Named, mentions};
 use catalog::*;
@@ -8,7 +8,7 @@ use datum::error::sqlstate;
 use datum::semantics::Semantics;
 use datum::volatility::Volatility;
 use datum::{ColumnType, Datum, Error, Result, Type};
-use exec_state::expressions::{default_value, rewritten};
+use exec_state::basics::expressions::{default_value, rewritten};
 use jobs::Recurrence;
 use sql::deparse::quote_string;
 use sql_eval::{EvalContext, Expr};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
+use exec_state::basics::expressions;
 use sql_eval::Expr;
 
 use super::Ddl;
@@ -211,15 +212,13 @@ impl Ddl<'_> {
         let uses_it = |table: &&Arc<TableDescriptor>| {
             let mut conditions = table.triggers.list.iter().filter_map(|trigger| trigger.when.as_ref());
             let mut copy = TableDescriptor::clone(table);
-            texts(&mut copy)
-                .into_iter()
-                .any(|text| has_it(exec_state::expressions::over_table(text, table, ty.catalog)))
+            texts(&mut copy).into_iter().any(|text| has_it(expressions::over_table(text, table, ty.catalog)))
                 || conditions.any(|text| has_it(sql::bind_when(text, table, ty.catalog)))
         };
         let tables: Vec<Arc<TableDescriptor>> = tables.filter(uses_it).cloned().collect();
         drop(search);
         for table in tables {
-            let names = |text: &String| has_it(exec_state::expressions::over_table(text, &table, ty.catalog));
+            let names = |text: &String| has_it(expressions::over_table(text, &table, ty.catalog));
             let (mut new, owner) = ((*self.table(table.id)?).clone(), self.describe(table.id));
             for column in new.columns.iter_mut().filter(|column| column.default.as_ref().is_some_and(names)) {
                 note(format!("default value for column {} of {owner}", column.name))?;

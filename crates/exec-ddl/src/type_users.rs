@@ -12,7 +12,7 @@ use catalog::*;
 use datum::composite::{CompositeType, DEPTH_MAX, Extent};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
-use exec_state::expressions;
+use exec_state::basics::expressions;
 use sql::Statement;
 use sql_eval::Expr;
 use sql_eval::domains::{as_check_call, check_call};

@@ -10,8 +10,9 @@ use catalog::{CheckKind, DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_operators::{Calls, StatementState, TxHandle};
-use exec_state::error::from_txn;
-use exec_state::state::{ReadsAt, Tx};
+use exec_state::basics::error::from_txn;
+use exec_state::basics::expressions;
+use exec_state::transaction::{ReadsAt, Tx};
 
 use super::Ddl;
 use super::constraints::wrong_constraint;
@@ -109,7 +110,7 @@ impl Ddl<'_> {
 
     async fn check_constraint(&mut self, table: &Arc<TableDescriptor>, name: &str) -> Result<()> {
         if let Some(check) = table.checks.iter().find(|check| check.name == name) {
-            let expr = exec_state::expressions::over_table(&check.expr, table, &self.state.session.catalog)?;
+            let expr = expressions::over_table(&check.expr, table, &self.state.session.catalog)?;
             return self.check_rows(table, name, &expr).await;
         }
         match table.foreign_keys.iter().find(|key| key.name == name) {

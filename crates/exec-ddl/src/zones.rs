@@ -8,7 +8,7 @@ use catalog::zone::ZoneConfig;
 use catalog::{Descriptor, DescriptorId, IndexDescriptor, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::zones::object;
+use exec_state::node::zones::object;
 use sql::statement::{ZoneChange, ZoneOf};
 
 use super::Ddl;

@@ -4,9 +4,10 @@
 use std::sync::Arc;
 
 use datum::{Batch, Datum, Result};
-use exec_state::counters::ScanTarget;
-use exec_state::error::corrupt;
-use exec_state::pushdown;
+use exec_state::basics::bounds;
+use exec_state::basics::error::corrupt;
+use exec_state::node::pushdown;
+use exec_state::session::counters::ScanTarget;
 use proto::ScanRows;
 use sql::effects::has_effect;
 use sql::plan::{KeyBounds, Plan, PlanKind, Scan, SortKey};
@@ -359,9 +360,8 @@ impl<'p> PushedAggregate<'p> {
     async fn run(self, key_width: usize, aggregates: &[AggregateCall], cx: &mut Cx<'_>) -> Result<Groups> {
         let mut groups = Groups::new(key_width, aggregates, Input::States, cx);
         let Program { layout, filter, .. } = &*self.program;
-        let mut spans = cx
-            .waiting(|cx| exec_state::bounds::spans(layout, self.bounds, filter.as_ref(), &cx.eval()))
-            .await?;
+        let mut spans =
+            cx.waiting(|cx| bounds::spans(layout, self.bounds, filter.as_ref(), &cx.eval())).await?;
         spans.retain(|span| super::shards::is_read(&span.start, cx));
         cx.counters().scanned(self.target, u64::from(!spans.is_empty()), 0);
         let (mut spans, mut window) = (spans.into_iter(), Window::default());

@@ -11,7 +11,7 @@ pub(crate) mod tasks;
 
 use base::Span;
 use catalog::{Place, TableDescriptor};
-use exec_state::hot_rows::ReadLocking;
+use exec_state::node::hot_rows::ReadLocking;
 use sql::plan::{Plan, PlanKind};
 use txn::ScanOptions;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base::memory::Reservation;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
-use exec_state::error::out_of_memory;
+use exec_state::basics::error::out_of_memory;
 use sql::effects::volatile;
 use sql::plan::{ApplyKind, Pace, Plan};
 use sql_eval::function::Comparison;

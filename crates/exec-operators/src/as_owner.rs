@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use catalog::TableDescriptor;
-use exec_state::state::{FixedRole, StatementSession};
+use exec_state::session::FixedRole;
+use exec_state::transaction::StatementSession;
 
 use super::Cx;
 

@@ -15,8 +15,8 @@ use std::sync::Arc;
 
 use datum::Datum;
 use datum::volatility::Volatility;
-use exec_state::kv::{WatchedQueries, WatchedQuery};
-use exec_state::state::Tx;
+use exec_state::transaction::Tx;
+use exec_state::transaction::kv::{WatchedQueries, WatchedQuery};
 use sql::plan::{PlanKind, Query};
 use sql_eval::Expr;
 use txn::SnapshotRule;

@@ -7,9 +7,11 @@ use std::time::Duration;
 use base::map::HashMap;
 use base::memory::Account;
 use datum::{Batch, Datum, Result};
+use exec_state::basics::error::is_retryable;
 use exec_state::node::Node;
-use exec_state::state::{AsyncOperation, StatementSession};
-use exec_state::table_locks::Locker;
+use exec_state::session::counters::SessionCounters;
+use exec_state::transaction::table_locks::Locker;
+use exec_state::transaction::{AsyncOperation, StatementSession};
 use sql::explain::ReadCounts;
 use sql::plan::{ApplyKind, Plan, PlanKind};
 use sql_eval::EvalContext;
@@ -228,7 +230,7 @@ impl<'e> Cx<'e> {
     }
 
     /// The session's counters of tables and indexes.
-    pub fn counters(&self) -> &exec_state::counters::SessionCounters {
+    pub fn counters(&self) -> &SessionCounters {
         let dropped = self.state.dry_run.as_ref().and_then(|run| run.counters.as_ref());
         dropped.unwrap_or(&self.state.session.shared.counters)
     }
@@ -358,7 +360,7 @@ impl Cx<'_> {
             AsyncOperation::Measure(_) => {
                 match self.session().perform(operation).await {
                     // pg_current_snapshot() needs a later snapshot. Under READ COMMITTED the statement can take one.
-                    Err(error) if exec_state::error::is_retryable(&error) => {
+                    Err(error) if is_retryable(&error) => {
                         return Err(error.caused_by(self.tx.conflict_at(catalog::keys::gateway_roll())));
                     }
                     measured => measured?,

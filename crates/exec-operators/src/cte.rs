@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::memory::Reservation;
 use datum::{Batch, Error, Result};
-use exec_state::error::out_of_memory;
+use exec_state::basics::error::out_of_memory;
 use parking_lot::Mutex;
 use sql::plan::{ApplyKind, Cte, Pace, Plan, PlanKind, Query};
 

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use catalog::idempotency::{Entry, ONCE, OUTCOME};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
-use exec_state::api::{Severity, void};
-use exec_state::error::from_repeatable;
-use exec_state::idempotency::IdempotencyKey;
-use exec_state::planted::{self, Bug};
-use exec_state::state::{StatementSession, read_only};
+use exec_state::basics::api::{Severity, void};
+use exec_state::basics::error::from_repeatable;
+use exec_state::basics::planted::{self, Bug};
+use exec_state::session::read_only;
+use exec_state::transaction::StatementSession;
+use exec_state::transaction::idempotency::IdempotencyKey;
 use proto::{BoxFuture, LockWait};
 use txn::{CommitStatus, OwnWrites, Read};
 

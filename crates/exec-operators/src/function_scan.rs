@@ -3,7 +3,7 @@
 use base::memory::Reservation;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result, Type};
-use exec_state::error::out_of_memory;
+use exec_state::basics::error::out_of_memory;
 use sql_eval::Expr;
 use sql_eval::functions::series::SetRows;
 

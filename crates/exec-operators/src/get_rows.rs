@@ -1,5 +1,5 @@
-//! Reads rows by key. If that prevents conflicts, locks them first ([`exec_state::hot_rows`]) or queues for them
-//! ([`exec_state::rmw_prediction`]).
+//! Reads rows by key. If that prevents conflicts, locks them first ([`exec_state::node::hot_rows`]) or queues for them
+//! ([`exec_state::node::rmw_prediction`]).
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use base::Key;
 use bytes::Bytes;
 use datum::Result;
 use datum::error::sqlstate;
-use exec_state::hot_rows::{AccessPath, GuardPlan, KEYS_MAX, ReadLocking};
-use exec_state::kv::{LockOutcome, Locking};
-use exec_state::planted::{self, Bug};
-use exec_state::remedies::{self, ReadRemedy};
+use exec_state::basics::planted::{self, Bug};
+use exec_state::node::hot_rows::{AccessPath, GuardPlan, KEYS_MAX, ReadLocking};
+use exec_state::node::remedies::{self, ReadRemedy};
+use exec_state::transaction::kv::{LockOutcome, Locking};
 use proto::{LockOptions, LockStrength, LockWait};
 use txn::Read;
 

@@ -4,7 +4,7 @@
 
 use catalog::system_tables::SystemTable;
 use datum::Datum;
-use exec_state::past_views::HistoryFilter;
+use exec_state::transaction::statement::past_views::HistoryFilter;
 use sql_eval::Expr;
 use sql_eval::function::Comparison;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 use exec_state::node::Node;
-use exec_state::state::SessionShared;
+use exec_state::session::SessionShared;
 
 use super::spill::{SpillFile, block_bytes, corrupt, put_row, take_rows};
 use super::{StatementState, row_bytes};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use base::Span;
 use base::memory::Reservation;
 use datum::{Datum, Result, RowLayout, Type};
-use exec_state::bounds;
+use exec_state::basics::bounds;
 use sql::effects::volatile;
 use sql::plan::{KeyBound, KeyBounds};
 use sql_eval::join::{ColumnFilter, KeyCollector};

@@ -78,6 +78,7 @@ mod way_out;
 mod window;
 
 use datum::{Batch, Datum, Result};
+use exec_state::basics::error::out_of_memory;
 use proto::BoxFuture;
 use sql::plan::{Pace, Plan, PlanKind};
 use sql_eval::join::ColumnFilter;
@@ -250,7 +251,7 @@ pub(crate) async fn collect(
 ) -> Result<Batch> {
     let mut all = Batch::new(width);
     while let Some(batch) = operator.next(cx).await? {
-        reservation.grow(batch_bytes(&batch)).map_err(exec_state::error::out_of_memory)?;
+        reservation.grow(batch_bytes(&batch)).map_err(out_of_memory)?;
         all.append(batch);
     }
     Ok(all)

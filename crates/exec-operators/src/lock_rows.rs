@@ -14,7 +14,7 @@
 use base::{Key, Timestamp};
 use catalog::TableLayout;
 use datum::{Batch, Datum, Result};
-use exec_state::error::not_obtained_in;
+use exec_state::basics::error::not_obtained_in;
 use proto::LockWait;
 use sql::plan::{LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Scan};
 use txn::Read;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use catalog::DescriptorId;
 use datum::Result;
-use exec_state::table_locks::{Fence, Locker, Mode, Wait};
+use exec_state::transaction::table_locks::{Fence, Locker, Mode, Wait};
 
 use super::Cx;
 

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 
 use catalog::streams::notes::Message;
 use datum::{Datum, Error, Result};
-use exec_state::error::from_txn;
-use exec_state::state::read_only;
+use exec_state::basics::error::from_txn;
+use exec_state::session::read_only;
 use proto::BoxFuture;
 use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use txn::TxnOptions;

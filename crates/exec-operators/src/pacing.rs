@@ -1,7 +1,7 @@
 //! Operators around the nodes that have effects, or have such inputs. See [`Pace`] and docs/internals/effects.md.
 
 use datum::Batch;
-use exec_state::bounds::Preconditions;
+use exec_state::basics::bounds::Preconditions;
 use sql::plan::{JoinKind, Pace, Plan, PlanKind};
 use sql_eval::Expr;
 

@@ -8,7 +8,7 @@ use std::hash::BuildHasher;
 
 use base::memory::Reservation;
 use datum::{Datum, Result};
-use exec_state::error::out_of_memory;
+use exec_state::basics::error::out_of_memory;
 
 use super::spill::{SpillFile, put_row, take_rows};
 use super::{BATCH_BYTES, Cx, Next, Operator};

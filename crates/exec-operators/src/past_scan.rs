@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base::Timestamp;
-use exec_state::state::{ReadsAt, StatementSession, Tx};
+use exec_state::transaction::{ReadsAt, StatementSession, Tx};
 use sql::plan::Query;
 
 use super::{Calls, Cx, Next, Operator, Running, StatementState, TxHandle};

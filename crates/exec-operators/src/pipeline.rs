@@ -16,9 +16,10 @@ use std::sync::Arc;
 
 use base::Span;
 use datum::{Result, RowLayout, Type};
-use exec_state::counters::ScanTarget;
-use exec_state::hot_rows::ReadLocking;
-use exec_state::{bounds, pushdown};
+use exec_state::basics::bounds;
+use exec_state::node::hot_rows::ReadLocking;
+use exec_state::node::pushdown;
+use exec_state::session::counters::ScanTarget;
 use proto::BoxFuture;
 use sql::plan::{Plan, Scan, SortKey};
 use sql_eval::Expr;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
-use exec_state::error::out_of_memory;
+use exec_state::basics::error::out_of_memory;
 use sql::effects::volatile;
 use sql::plan::Pace;
 use sql_eval::join::ColumnFilter;

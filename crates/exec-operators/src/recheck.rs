@@ -23,9 +23,9 @@ use base::map::{HashMap, HashSet};
 use bytes::Bytes;
 use catalog::TableDescriptor;
 use datum::{Batch, Datum, Result};
-use exec_state::error::not_obtained_in;
-use exec_state::kv::{ChangedRow, ChangedRows};
-use exec_state::planted::{self, Bug};
+use exec_state::basics::error::not_obtained_in;
+use exec_state::basics::planted::{self, Bug};
+use exec_state::transaction::kv::{ChangedRow, ChangedRows};
 use proto::{LockOptions, LockStrength};
 use sql::plan::{Plan, PlanKind, Scan};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base::map::HashSet;
 use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
-use exec_state::error::out_of_memory;
+use exec_state::basics::error::out_of_memory;
 use sql::plan::Plan;
 
 use super::past_scan::PastScan;

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use catalog::{DescriptorId, RoutineDescriptor};
 use datum::{Datum, Error, Result};
-use exec_state::state::{StatementSession, TriggerData, Tx};
+use exec_state::session::TriggerData;
+use exec_state::session::firing_event::FiringEvent;
+use exec_state::transaction::{StatementSession, Tx};
 use parking_lot::Mutex;
 use proto::BoxFuture;
 
@@ -29,11 +31,7 @@ pub trait RoutineRunner: Sync {
     ) -> BoxFuture<'a, Result<Datum>>;
 
     /// Fires the event triggers for an event inside of a statement.
-    fn fire_event<'a>(
-        &self,
-        cx: &'a mut Cx<'_>,
-        event: exec_state::state::firing_event::FiringEvent,
-    ) -> BoxFuture<'a, Result<()>>;
+    fn fire_event<'a>(&self, cx: &'a mut Cx<'_>, event: FiringEvent) -> BoxFuture<'a, Result<()>>;
 
     /// Checks the body of a routine that is being created.
     fn validate(&self, routine: &RoutineDescriptor, session: &StatementSession) -> Result<()>;

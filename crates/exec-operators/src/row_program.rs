@@ -19,10 +19,10 @@ use base::Key;
 use catalog::{SessionCatalog, TableDescriptor, TableLayout};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Result};
-use exec_state::counters::SessionCounters;
-use exec_state::hot_rows::ReadLocking;
 use exec_state::node::Node;
-use exec_state::state::Tx;
+use exec_state::node::hot_rows::ReadLocking;
+use exec_state::session::counters::SessionCounters;
+use exec_state::transaction::Tx;
 use sql::plan::{LockWaitPolicy, Pace, Plan, PlanKind, Query, RowLock};
 use sql_eval::Expr;
 

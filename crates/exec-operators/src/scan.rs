@@ -19,10 +19,11 @@ use bytes::Bytes;
 use catalog::{TableDescriptor, TableLayout};
 use datum::row::Decoder;
 use datum::{Batch, Result};
-use exec_state::counters::ScanTarget;
-use exec_state::error::not_obtained_in;
-use exec_state::hot_rows::{AccessPath, ReadLocking};
-use exec_state::{bounds, pushdown};
+use exec_state::basics::bounds;
+use exec_state::basics::error::{corrupt, not_obtained_in};
+use exec_state::node::hot_rows::{AccessPath, ReadLocking};
+use exec_state::node::pushdown;
+use exec_state::session::counters::ScanTarget;
 use proto::{LockOptions, LockStrength, LockWait, ScanRows};
 use sql::plan::{self, LockWaitPolicy, RowLock};
 use sql_eval::program::Output;
@@ -546,7 +547,7 @@ impl Open {
                     current.last_examined(),
                 );
                 let ScanRows::Program(mut batch) = page else {
-                    return Err(exec_state::error::corrupt("a scan with a program returned raw rows"));
+                    return Err(corrupt("a scan with a program returned raw rows"));
                 };
                 if let Some(watch) = &mut self.watch {
                     batch = watch.kept(batch);

@@ -10,7 +10,7 @@ use std::time::Duration;
 use base::memory::Reservation;
 use datum::wire::Wire as _;
 use datum::{Batch, Datum, Result};
-use exec_state::error::corrupt;
+use exec_state::basics::error::corrupt;
 use proto::{BatchAnswer, BatchPage, ScanRows};
 use sql::plan::{ANSWER_TO_TABLES, Plan};
 use sql_eval::grouping::Grouping;

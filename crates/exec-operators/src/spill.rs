@@ -7,7 +7,7 @@ use std::sync::Arc;
 use datum::wire::Wire;
 use datum::{Batch, Datum, Error, Interval, Numeric, Result, Type};
 
-pub(crate) use exec_state::state::spill_file::{SpillFile, corrupt};
+pub(crate) use exec_state::session::spill_file::{SpillFile, corrupt};
 
 /// The tag of a value that is written as it is sent to other nodes, with the definitions of its types.
 const WITH_TYPES: u8 = 21;

@@ -12,11 +12,11 @@ use bytes::Bytes;
 use catalog::{Descriptor, encoding};
 use datum::error::sqlstate;
 use exec_builds::{BuildContext, pieces, stages};
-use exec_state::error::corrupt;
+use exec_state::basics::error::corrupt;
 use exec_state::node::Node;
-use exec_state::state::builds::OwnedJob;
-use exec_state::state::builds::records::Details;
-use exec_state::state::{ReadsAt, Tx};
+use exec_state::session::builds::OwnedJob;
+use exec_state::session::builds::records::Details;
+use exec_state::transaction::{ReadsAt, Tx};
 use proto::BoxFuture;
 use tokio::time::{Instant, sleep, timeout};
 

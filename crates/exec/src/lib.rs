@@ -48,20 +48,27 @@ pub use catalog::keys::{
 };
 pub use exec_operators::dml::replica::{ReplicaChanges, RowAddress, RowKey, has_replica_triggers};
 pub use exec_operators::index_check;
-pub use exec_state::copy_progress::{CopyCounts, CopyProgress, CopyStatus};
-pub use exec_state::limits::LimitUsage;
-pub use exec_state::past_visibility;
-pub use exec_state::plan_pins;
-pub use exec_state::table_reports;
-pub use exec_state::time::snapshot_identifier;
-pub use exec_state::{
-    CancelHandle, ClientGone, Completion, Credentials, Field, Format, Gateways, Gathered, KeyNames,
-    LoginCatalog, Node, NodeConfig, NodeParts, Observer, QUERY_BYTES_MAX, Rows, Services, Severity, Sink,
-    Startup, TxnStatus, api, audit, backups, blocking, cancel, connections, counters, from_postgres,
-    job_list, job_rows, jobs, may_be_at, notify, past, planted, process_id, publisher, restore_options,
-    running_ids, sequence, settings, state, statement_stats, subscriptions, telemetry, to_postgres, totals,
-    unasked_conflicts,
+pub use exec_state::basics::api::{
+    self, ClientGone, Completion, Field, Format, LoginCatalog, Rows, Severity, Sink, Startup, TxnStatus,
 };
+pub use exec_state::basics::planted;
+pub use exec_state::basics::time::{from_postgres, snapshot_identifier, to_postgres};
+pub use exec_state::node::login::Credentials;
+pub use exec_state::node::status::QUERY_BYTES_MAX;
+pub use exec_state::node::{
+    Gateways, Gathered, Node, NodeConfig, NodeParts, blocking, jobs, may_be_at, plan_pins, process_id,
+    running_ids, sequence, statement_stats, telemetry, totals,
+};
+pub use exec_state::observation::copy_progress::{CopyCounts, CopyProgress, CopyStatus};
+pub use exec_state::observation::{
+    KeyNames, Observer, audit, counters, job_list, past_visibility, table_reports, unasked_conflicts,
+};
+pub use exec_state::services::{
+    Services, backups, connections, job_rows, publisher, restore_options, subscriptions,
+};
+pub use exec_state::session::cancel::{self, CancelHandle};
+pub use exec_state::session::limits::LimitUsage;
+pub use exec_state::session::{SessionShared, id_registry, notify, settings};
 pub use session::{OwnerSession, ReplicaSession, ReplicaTable, Session};
 pub use system_views::IndexBuild;
 

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use catalog::{SessionCatalog, encoding, keys};
 use datum::{Datum, Result};
-use exec_state::node::DigestKey;
-use exec_state::{Node, sequence, temporary};
+use exec_state::node::dropped_data::Record;
+use exec_state::node::{DigestKey, Node, sequence};
+use exec_state::transaction::{garbage, temporary};
 use proto::BoxFuture;
 use sql::statement::CopyOptions;
 
@@ -20,8 +21,8 @@ pub fn keep_history(node: &Node) {
 /// Deletes dropped rows that are due, once.
 pub fn collect_garbage(node: &Arc<Node>) -> BoxFuture<'_, Result<()>> {
     Box::pin(async move {
-        exec_state::temporary::collect(node).await?;
-        exec_state::garbage::collect_dropped_data(node, &mut Default::default()).await.map(|_| ())
+        temporary::collect(node).await?;
+        garbage::collect_dropped_data(node, &mut Default::default()).await.map(|_| ())
     })
 }
 
@@ -35,7 +36,7 @@ pub fn leftovers(node: &Node) -> BoxFuture<'_, Result<Vec<String>>> {
         let rows = tx.uncounted_scans().scan_now(keys::all_rows()).await?;
         let mut known = Vec::new();
         for (_, note) in &notes {
-            known.extend(exec_state::dropped_data::Record::read(note)?.spans());
+            known.extend(Record::read(note)?.spans());
         }
         for database in snapshot.databases() {
             known.push(keys::storage_span(snapshot.large_object_storage(database.id)));

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use datum::charset::Encoding;
+use exec::SessionShared;
 use exec::api::{ClientGone, Severity};
-use exec::state::SessionShared;
 use pgwire::messages::PgWireBackendMessage;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::Mutex;

@@ -11,7 +11,7 @@ use base::backoff::Backoff;
 use catalog::{ChangeOrder, DescriptorId};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec::state::SessionShared;
+use exec::SessionShared;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::record::Slot;

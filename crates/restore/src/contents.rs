@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use catalog::{Descriptor, DescriptorId, SequenceDescriptor, TableStatistics, encoding, keys};
 use datum::{Error, Result};
-use exec_state::large_object_store::Store;
 use exec_state::node::Node;
-use exec_state::sequence::{self, SequenceState};
-use exec_state::state::Tx;
+use exec_state::node::sequence::{self, SequenceState};
+use exec_state::transaction::Tx;
+use exec_state::transaction::large_object_store::Store;
 use txn::{OwnWrites, Read};
 
 use super::draft::Draft;

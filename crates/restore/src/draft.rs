@@ -9,6 +9,7 @@ use catalog::zone::{self, ZoneConfig};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
+use exec_state::node::stored_catalog;
 
 use super::dependencies::Dependencies;
 use super::descriptors::Mapper;
@@ -219,7 +220,7 @@ fn number(backup: &Snapshot, wanted: &BTreeSet<DescriptorId>, plan: &Plan, ids: 
             continue;
         }
         if !plan.keeps(old) {
-            last = last.checked_add(1).ok_or_else(exec_state::stored_catalog::no_ids_left)?;
+            last = last.checked_add(1).ok_or_else(stored_catalog::no_ids_left)?;
         }
         ids.restored.insert(old, if plan.keeps(old) { old } else { DescriptorId(last) });
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use catalog::backup::TableName;
 use catalog::*;
 use datum::Error;
-use exec_state::table_key::can_be_referenced;
+use exec_state::basics::table_key::can_be_referenced;
 use sql_eval::deparse::quote_name;
 
 use super::id_map::IdMap;

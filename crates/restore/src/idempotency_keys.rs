@@ -3,9 +3,9 @@
 use catalog::idempotency::Scopes;
 use catalog::keys;
 use datum::Result;
-use exec_state::error::from_txn;
-use exec_state::node::Node;
-use exec_state::state::Tx;
+use exec_state::basics::error::from_txn;
+use exec_state::node::{Node, idempotency};
+use exec_state::transaction::Tx;
 use txn::Read;
 
 use super::Plan;
@@ -29,7 +29,7 @@ pub(super) async fn settle(node: &Node, tx: &mut Tx, plan: &Plan, draft: &Draft)
         let stored = tx.get(&[Scopes::key(storage)], Read::ConstraintCheck).await?.pop().flatten();
         let scopes = Scopes::decode(stored.as_deref())?.after_restore(&draft.roles.known);
         tx.put(Scopes::key(storage), scopes.encode())?;
-        let schedule = exec_state::idempotency::schedule(&draft.catalog, database)?;
+        let schedule = idempotency::schedule(&draft.catalog, database)?;
         let written = node.durable_jobs.set_owned_schedule(tx.system_keys(), database.0, schedule).await;
         tx.effects.wakes_jobs |= written.map_err(|error| from_txn(&error))?;
     }

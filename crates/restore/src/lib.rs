@@ -42,7 +42,7 @@ use catalog::{
 };
 use datum::Error;
 use datum::error::sqlstate;
-use exec_state::restore_options::{Options, Request, TableRequest};
+use exec_state::services::restore_options::{Options, Request, TableRequest};
 use proto::BoxFuture;
 
 pub use plan::{Move, Plan, Rewriter};

@@ -10,6 +10,7 @@ use catalog::backup::with_members;
 use catalog::{Descriptor, DescriptorId, FIRST_USER_ID};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::basics::error::denied;
 use sql_eval::deparse::quote_name;
 
 use super::id_map::IdMap;
@@ -230,7 +231,7 @@ fn new_schema(restore: &Restore<'_>, database: DescriptorId, name: &str) -> Resu
         Error::new(sqlstate::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"))
     })?;
     if schema.temporary.is_some() || (schema.id.0 < FIRST_USER_ID && schema.database.0 == 0) {
-        return Err(exec_state::error::denied(format!("cannot restore into schema \"{name}\"")));
+        return Err(denied(format!("cannot restore into schema \"{name}\"")));
     }
     Ok(schema.id)
 }

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use catalog::backup::PartKind;
 use catalog::{DescriptorId, FIRST_USER_ID, KeyOwner, Place, ShardGroup, keys};
 use datum::Result;
-use exec_state::error::corrupt;
-use exec_state::large_object_store::{self, Metadata};
+use exec_state::basics::error::corrupt;
+use exec_state::transaction::large_object_store::{self, Metadata};
 use serde::{Deserialize, Serialize};
 
 use super::roles::RoleMap;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use catalog::access::{Acl, AclItem, PUBLIC, Policy};
 use catalog::{Descriptor, DescriptorId, RelationKind, SECURITY_INVOKER};
 use datum::Error;
-use exec_state::large_object_store::Metadata;
+use exec_state::transaction::large_object_store::Metadata;
 
 use super::{Plan, Restore, Restored, describe, warning};
 

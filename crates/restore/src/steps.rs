@@ -7,12 +7,12 @@ use base::Span;
 use catalog::{Descriptor, FIRST_USER_ID, ObjectName, Reservation, Snapshot, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::error::from_txn;
-use exec_state::kv::Locking;
+use exec_state::basics::error::from_txn;
 use exec_state::node::Node;
-use exec_state::state::builds::ONLINE_INDEX_IDS;
-use exec_state::state::{ReadsAt, Tx};
-use exec_state::stored_catalog::{self, VERSION_WAIT_MAX, changed_concurrently};
+use exec_state::node::stored_catalog::{self, VERSION_WAIT_MAX, changed_concurrently};
+use exec_state::session::builds::ONLINE_INDEX_IDS;
+use exec_state::transaction::kv::Locking;
+use exec_state::transaction::{ReadsAt, Tx, placing};
 use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
 use table_locks::{Fence, Mode, SessionLocks, Wait};
 use txn::RetryPolicy;
@@ -202,7 +202,7 @@ async fn abandon_once(node: &Arc<Node>, plan: &Plan, within: Within<'_, ()>) -> 
             Span::new(keys::storage_span(storages.start).start, keys::storage_span(storages.end).start);
         tx.effects.discarded.extend((!storages.is_empty()).then_some(span));
         tx.effects.discarded.extend(plan.spans_in_shards(|_| true));
-        exec_state::regions::keep_abandoned_places(&mut tx, plan.reservation(), node).await?;
+        placing::keep_abandoned_places(&mut tx, plan.reservation(), node).await?;
         tx.remove(plan.reservation())?;
     }
     commit(node, tx, within, &()).await

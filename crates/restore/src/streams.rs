@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use catalog::{ChangeOrder, DescriptorId, Snapshot, TableDescriptor};
 use datum::{Error, Result};
 use exec_state::node::Node;
-use exec_state::state::Tx;
+use exec_state::transaction::Tx;
 
 use super::id_map::IdMap;
 use super::{Request, Restore, describe, warning};

@@ -10,9 +10,8 @@ use catalog::access::Access;
 use catalog::backup::{Scope, snapshot_of};
 use catalog::{DatabaseDescriptor, Descriptor, Snapshot, encoding, keys};
 use datum::{Error, Result};
-use exec_state::node::Node;
-use exec_state::sequence;
-use exec_state::state::Tx;
+use exec_state::node::{Node, sequence};
+use exec_state::transaction::Tx;
 use proto::BoxFuture;
 
 use super::draft::{Draft, stored_oids};

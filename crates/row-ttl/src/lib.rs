@@ -1,7 +1,7 @@
 //! Deletes the rows that have expired. docs/internals/row-ttl.md has the invariants L1 to L3.
 //!
 //! ```text
-//!   DDL (`exec_state::row_ttl`) ──► schedule ──► job ──► plan: reads keys ──► deleter: SQL, as the table's owner
+//!   DDL (`exec_state::transaction::row_ttl`) ──► schedule ──► job ──► plan: reads keys ──► deleter: SQL, as the table's owner
 //!                                ▲  └──► metrics                 │
 //!                                └─── oldest: when the first row expires
 //! ```

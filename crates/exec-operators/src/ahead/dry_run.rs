@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use datum::{Error, Result};
-use exec_state::counters::SessionCounters;
-use exec_state::table_usage::TableUsage;
+use exec_state::session::counters::SessionCounters;
+use exec_state::transaction::table_usage::TableUsage;
 use sql::plan::{Plan, PlanKind};
 use txn::DryRunKind;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datum::{Batch, Datum, Result};
-use exec_state::kv::WatchedQuery;
+use exec_state::transaction::kv::WatchedQuery;
 use proto::BoxFuture;
 use sql::plan::{ApplyKind, Pace, Plan, PlanKind, Query};
 use sql_eval::Expr;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use base::Key;
 use datum::Datum;
-use exec_state::bounds;
-use exec_state::kv::{WatchedQueries, WatchedQuery};
+use exec_state::basics::bounds;
+use exec_state::transaction::kv::{WatchedQueries, WatchedQuery};
 use proto::LockOptions;
 use sql::plan::PlanKind;
 use txn::WantedLocks;

@@ -2,7 +2,7 @@
 //! variable is its row. What they share ends with the loop, however that is left (W8, W9).
 
 use datum::{Datum, Result};
-use exec_state::state::Tx;
+use exec_state::transaction::Tx;
 
 use super::{CallsAhead, QUERIES_MAX};
 use crate::{BATCH_ROWS, Cx};

@@ -10,7 +10,7 @@ use base::Key;
 use bytes::Bytes;
 use catalog::{IndexId, TableLayout};
 use datum::{Datum, Result};
-use exec_state::kv::TrySize;
+use exec_state::transaction::kv::TrySize;
 use proto::{LockOptions, LockPurpose};
 use sql::plan::{OnConflict, RowLock};
 use txn::{WantedLocks, WantedRows};

@@ -8,8 +8,8 @@ use bytes::{Buf as _, Bytes};
 use catalog::{DescriptorId, TableDescriptor};
 use datum::{Datum, Result};
 use exec_state::node::Node;
-use exec_state::state::SessionShared;
-use exec_state::state::deferred::{Check, RemovedKey};
+use exec_state::session::SessionShared;
+use exec_state::transaction::deferred::{Check, RemovedKey};
 
 use crate::spill::{self, SpillFile, corrupt};
 

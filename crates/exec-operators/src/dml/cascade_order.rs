@@ -6,7 +6,7 @@
 use base::map::HashMap;
 use catalog::{DescriptorId, ReferentialAction};
 use datum::{Datum, Error, Result};
-use exec_state::state::deferred::RemovedKey;
+use exec_state::transaction::deferred::RemovedKey;
 
 use super::foreign_keys::{children, values_of};
 use crate::Cx;

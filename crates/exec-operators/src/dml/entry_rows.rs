@@ -7,8 +7,8 @@ use base::Key;
 use bytes::Bytes;
 use catalog::{TableLayout, layout};
 use datum::Result;
-use exec_state::key_columns::is_key_index;
-use exec_state::state::deferred::Check;
+use exec_state::basics::key_columns::is_key_index;
+use exec_state::transaction::deferred::Check;
 use proto::LockOptions;
 use txn::{OwnWrites, Read};
 

@@ -18,7 +18,9 @@ use datum::builtin::range;
 use datum::error::sqlstate;
 use datum::regions::{home_of, in_region};
 use datum::{Datum, Error, Result, Type};
-use exec_state::error::corrupt;
+use exec_state::basics::error::corrupt;
+use exec_state::basics::table_key;
+use exec_state::session::counters::ScanTarget;
 use sql_eval::function::Function;
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
@@ -52,7 +54,7 @@ pub async fn check(table: &TableDescriptor, index: &IndexLayout, entry: &Key, cx
         let (columns, exprs) = row.split_at(table.columns.len());
         Ok(violation::index_key(table, descriptor, columns, exprs, cx.eval().settings()))
     };
-    let detail = match exec_state::table_key::may_see_index(table, descriptor, &cx.session().rights) {
+    let detail = match table_key::may_see_index(table, descriptor, &cx.session().rights) {
         true => format!("Key {} conflicts with existing key {}.", shown(entry)?, shown(&other)?),
         false => "Key conflicts with existing key.".to_owned(),
     };
@@ -195,7 +197,7 @@ pub(crate) async fn conflict(
         }
         cx.tx.end_check();
         let keys = keys?;
-        let counted = exec_state::counters::ScanTarget::Index(table.indexes[index.position].oid);
+        let counted = ScanTarget::Index(table.indexes[index.position].oid);
         cx.counters().scanned(counted, 1, keys.len() as u64);
         for key in keys.iter().filter(|key| is_new || *key != entry) {
             if probe.conflicts_with(key, cx)? {

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use catalog::{IndexId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
+use exec_state::basics::error::corrupt;
+use exec_state::basics::table_key;
 
 use super::RowWriter;
 use super::violation::{self, schema_name};
@@ -39,14 +41,13 @@ pub fn outside_partition(table: &TableDescriptor, message: &str, cx: &Cx<'_>) ->
 /// The error 23505 for rows that have the same key in a new unique index.
 pub fn duplicated(table: &Arc<TableDescriptor>, index: IndexId, row: &[Datum], cx: &Cx<'_>) -> Result<Error> {
     let layout = cx.layout(table)?;
-    let descriptor =
-        table.index(index).ok_or_else(|| exec_state::error::corrupt("the new index does not exist"))?;
+    let descriptor = table.index(index).ok_or_else(|| corrupt("the new index does not exist"))?;
     let exprs = match layout.index(index) {
         Some(index) => RowWriter::expression_values(index, row, &cx.eval())?,
         None => Vec::new(),
     };
     let key = violation::index_key(table, descriptor, row, &exprs, cx.eval().settings());
-    let key = exec_state::table_key::with_routine_names(key, &cx.session().catalog);
+    let key = table_key::with_routine_names(key, &cx.session().catalog);
     let mut error = violation::unique(table, descriptor, row, &exprs, cx.session());
     let fields = error.fields_mut();
     fields.message = format!("could not create unique index \"{}\"", descriptor.name);

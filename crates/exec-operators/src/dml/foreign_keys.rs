@@ -12,10 +12,11 @@ use base::Key;
 use base::map::HashSet;
 use catalog::*;
 use datum::{Datum, Error, Result};
-use exec_state::counters::ScanTarget;
-use exec_state::error::corrupt;
-use exec_state::state::StatementSession;
-use exec_state::state::deferred::{Check, RemovedKey, UnreferencedKey};
+use exec_state::basics::error::corrupt;
+use exec_state::basics::expressions;
+use exec_state::session::counters::ScanTarget;
+use exec_state::transaction::StatementSession;
+use exec_state::transaction::deferred::{Check, RemovedKey, UnreferencedKey};
 use proto::LockOptions;
 use sql::plan::{LockWaitPolicy, RowLock};
 use txn::Read;
@@ -856,7 +857,7 @@ async fn set_columns(
     let writer = RowWriter::new(table, cx)?;
     let catalog = cx.session().catalog.clone();
     let generated = sql::bind_generated(table, &catalog)?;
-    let checks = exec_state::expressions::checks_of(table, &catalog)?;
+    let checks = expressions::checks_of(table, &catalog)?;
     let mut changed = Vec::with_capacity(rows.len());
     for row in rows {
         let mut new = row.clone();

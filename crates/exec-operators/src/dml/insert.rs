@@ -6,7 +6,8 @@ use base::{Key, Span};
 use catalog::{IndexId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
-use exec_state::error::corrupt;
+use exec_state::basics::error::corrupt;
+use exec_state::session::counters::ScanTarget;
 use proto::LockPurpose;
 use sql::plan::{OnConflict, Plan, RowLock};
 use sql_eval::Expr;
@@ -320,11 +321,7 @@ async fn find_conflict(
     };
     for ((_, at), value) in candidates.iter().zip(&found) {
         let index = &table.indexes[at.map_or(0, |at| writer.layout.secondary[at].position)];
-        cx.counters().looked_up(
-            exec_state::counters::ScanTarget::index(table, index),
-            1,
-            value.is_some().into(),
-        );
+        cx.counters().looked_up(ScanTarget::index(table, index), 1, value.is_some().into());
     }
     let Some(hit) = found.iter().position(Option::is_some) else { return Ok(None) };
     if !is_guessed && (locks_only_row || purpose == LockPurpose::Claim) {

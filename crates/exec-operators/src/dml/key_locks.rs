@@ -1,4 +1,4 @@
-//! A row whose [key columns](exec_state::key_columns) change is locked FOR UPDATE, and so waits for FOR KEY SHARE.
+//! A row whose [key columns](exec_state::basics::key_columns) change is locked FOR UPDATE, and so waits for FOR KEY SHARE.
 //!
 //! The values decide, because many programs assign all columns. They are known only after the row was locked FOR NO KEY
 //! UPDATE, so the [`RowWriter`] strengthens that lock. But the transaction that it then waits for may want to update the
@@ -17,9 +17,9 @@ use catalog::{Generated, TableDescriptor, TriggerEvent, TriggerTiming};
 use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Result};
-use exec_state::key_columns::is_key_column;
-use exec_state::kv::Locking;
-use exec_state::table_locks::Mode;
+use exec_state::basics::key_columns::is_key_column;
+use exec_state::transaction::kv::Locking;
+use exec_state::transaction::table_locks::Mode;
 use proto::LockOptions;
 use sql::plan::{MergeAction, OnConflict, Pace, Plan, PlanKind, RowLock};
 use sql_eval::Expr;

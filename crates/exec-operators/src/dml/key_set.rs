@@ -3,7 +3,7 @@
 use base::Key;
 use base::map::HashSet;
 use datum::Result;
-use exec_state::error::from_txn;
+use exec_state::basics::error::from_txn;
 use txn::{OwnWrites, WriteBuffer};
 
 use crate::Cx;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use catalog::{DescriptorId, ForeignKeyDescriptor, Snapshot, TableDescriptor};
 use datum::{Datum, Result};
-use exec_state::table_locks::{Locker, Mode, WeakLocks, is_locked};
+use exec_state::transaction::table_locks::{Locker, Mode, WeakLocks, is_locked};
 
 use super::first_error::is_about_row;
 use super::foreign_keys::{target_of, values_of};

@@ -6,7 +6,7 @@
 
 use datum::Result;
 use datum::error::sqlstate;
-use exec_state::state::deferred::{Check, RemovedKey, UnreferencedKey};
+use exec_state::transaction::deferred::{Check, RemovedKey, UnreferencedKey};
 use txn::{OwnWrites, Read};
 
 use super::backlog::{BlockWriter, WAITING_BYTES_MAX};

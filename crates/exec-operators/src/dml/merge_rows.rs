@@ -8,8 +8,8 @@ use base::Key;
 use base::map::HashMap;
 use catalog::{RelationKind, TableDescriptor};
 use datum::{Batch, Result};
-use exec_state::kv::{ChangedRow, ChangedRows};
-use exec_state::planted::{self, Bug};
+use exec_state::basics::planted::{self, Bug};
+use exec_state::transaction::kv::{ChangedRow, ChangedRows};
 use sql::plan::{MergeAction, MergeStep, Plan};
 
 use super::RowWriter;

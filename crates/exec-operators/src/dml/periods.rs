@@ -15,9 +15,10 @@ use catalog::{ColumnId, ForeignKeyDescriptor, TableDescriptor, TableLayout, layo
 use datum::answer::Answer;
 use datum::builtin::range::{self, Span, Spans};
 use datum::{Datum, Result};
-use exec_state::counters::ScanTarget;
-use exec_state::error::corrupt;
-use exec_state::state::deferred::{Check, UnreferencedKey};
+use exec_state::basics::conflict;
+use exec_state::basics::error::corrupt;
+use exec_state::session::counters::ScanTarget;
+use exec_state::transaction::deferred::{Check, UnreferencedKey};
 use proto::{LockOptions, ScanRows};
 use sql::plan::RowLock;
 use txn::{CheckKind, OwnWrites, ScanOptions, SharedChecks};
@@ -327,7 +328,7 @@ impl Index {
             prefixes.into_iter().map(|it| base::Span::prefix(Key::from(it))).collect();
         if spans.first().is_some_and(|span| cx.tx.is_in_newer_index(table.id, &span.start)) {
             // The kept snapshot has no entries there.
-            return Err(exec_state::conflict::newer_storage());
+            return Err(conflict::newer_storage());
         }
         cx.require_home_spans(table, &spans, Access::Read)?;
         Ok(Index { layout, at, period, spans })

@@ -1,4 +1,4 @@
-//! The checks of unique and foreign keys that wait for the end of their [scope](exec_state::kv::CheckScope), with what they
+//! The checks of unique and foreign keys that wait for the end of their [scope](exec_state::transaction::kv::CheckScope), with what they
 //! need for their errors. And the keys that need no check before the commit, because they are random.
 
 use std::collections::BTreeSet;
@@ -8,9 +8,9 @@ use base::Key;
 use bytes::Bytes;
 use catalog::{RegionPlace, TableLayout};
 use datum::{Datum, Error, Result};
-use exec_state::kv::{CheckOrigin, Constraint};
-use exec_state::state::StatementSession;
-use exec_state::state::deferred::Check;
+use exec_state::transaction::StatementSession;
+use exec_state::transaction::deferred::Check;
+use exec_state::transaction::kv::{CheckOrigin, Constraint};
 use sql::plan::{Plan, PlanKind, RowLock};
 use sql_eval::Expr;
 use txn::CheckKind;

@@ -8,8 +8,8 @@ use base::Key;
 use catalog::{ColumnId, ReferentialAction, TableDescriptor};
 use datum::regions::{in_region, region_of_rank};
 use datum::{Datum, Result};
-use exec_state::counters::ScanTarget;
-use exec_state::state::deferred::{RemovedKey, UnreferencedKey};
+use exec_state::session::counters::ScanTarget;
+use exec_state::transaction::deferred::{RemovedKey, UnreferencedKey};
 use sql::plan::RowLock;
 use txn::Read;
 

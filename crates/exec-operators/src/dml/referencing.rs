@@ -13,8 +13,9 @@ use datum::cast::CastContext;
 use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Result, Type};
-use exec_state::counters::ScanTarget;
-use exec_state::error::corrupt;
+use exec_state::basics::bounds;
+use exec_state::basics::error::corrupt;
+use exec_state::session::counters::ScanTarget;
 use proto::ScanRows;
 use sql::plan::{KeyBound, KeyBounds, LockWaitPolicy, RowLock};
 use sql_eval::collation::calls::KeyOrder;
@@ -560,7 +561,7 @@ fn search(
         Some(index) => {
             let ordered: Vec<&ColumnValue> = layout::key_columns(index).iter().map_while(of).collect();
             if has_padded {
-                exec_state::bounds::spans(rows, &[padded_bounds(&ordered, rows)], None, &cx.eval())?
+                bounds::spans(rows, &[padded_bounds(&ordered, rows)], None, &cx.eval())?
             } else {
                 let values: Vec<Datum> = ordered.iter().map(|column| column.value.clone()).collect();
                 rows.key_prefixes(&values)?

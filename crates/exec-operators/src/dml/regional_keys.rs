@@ -18,7 +18,8 @@ use catalog::{ColumnDescriptor, DescriptorId, Generated, IndexId, Marker, TableD
 use datum::regions::{RegionSet, in_region};
 use datum::row::KeyColumn;
 use datum::{Datum, Result, RowLayout, Type};
-use exec_state::planted::{self, Bug};
+use exec_state::basics::expressions;
+use exec_state::basics::planted::{self, Bug};
 use txn::{OwnWrites, Read};
 
 use super::claims::KeySource;
@@ -181,7 +182,7 @@ impl<'l> UniqueIndex<'l> {
     fn decides_region(&self, cx: &Cx<'_>) -> Result<bool> {
         let region = self.table.region_ordinal().map(|at| &self.table.columns[at].generated);
         let Some(Generated::Stored { expr, .. }) = region else { return Ok(false) };
-        let expr = exec_state::expressions::over_table(expr, self.table, &cx.session().catalog)?;
+        let expr = expressions::over_table(expr, self.table, &cx.session().catalog)?;
         let has_one_form = |column: &KeyColumn| {
             let is_text = matches!(column.ty, Type::Text | Type::Varchar) && !column.is_nondeterministic();
             is_text || is_integer(column.ty) || matches!(column.ty, Type::Uuid | Type::Bool | Type::Date)

@@ -10,9 +10,9 @@ use catalog::{ColumnId, ForeignKeyDescriptor, Region, TableDescriptor};
 use datum::error::sqlstate;
 use datum::regions::{RegionSet, home_of, in_region};
 use datum::{Batch, Datum, Error, Result};
-use exec_state::error::corrupt;
-use exec_state::planted::{self, Bug};
-use exec_state::state::deferred::Check;
+use exec_state::basics::error::corrupt;
+use exec_state::basics::planted::{self, Bug};
+use exec_state::transaction::deferred::Check;
 use proto::LockOptions;
 use txn::{OwnWrites, Read};
 

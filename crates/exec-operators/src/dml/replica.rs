@@ -8,7 +8,7 @@ use base::map::{HashMap, HashSet};
 use catalog::{DescriptorId, Snapshot};
 use datum::row::Decoder;
 use datum::{Batch, Datum, Error, Result};
-use exec_state::error::corrupt;
+use exec_state::basics::error::corrupt;
 use proto::BoxFuture;
 use sql::plan::{LockWaitPolicy, RowLock, RowStep};
 use sql::statement::CopyWhat;

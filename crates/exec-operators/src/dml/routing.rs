@@ -7,8 +7,9 @@ use catalog::{ColumnId, DescriptorId, IndexKeyKind, Partitions, SessionCatalog, 
 use datum::collation::key;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
-use exec_state::error::corrupt;
-use exec_state::state::deferred::RemovedKey;
+use exec_state::basics::error::corrupt;
+use exec_state::basics::{expressions, table_key};
+use exec_state::transaction::deferred::RemovedKey;
 use parking_lot::Mutex;
 use sql::deparse::{self, Style};
 use sql_eval::collation::calls;
@@ -43,7 +44,7 @@ impl Level {
                 .same_column(partitioned, *id)
                 .and_then(|id| rows.column_expr(id))
                 .ok_or_else(|| corrupt("a partition lacks a column of the partition key")),
-            IndexKeyKind::Expression(text, _) => exec_state::expressions::over_table(text, rows, catalog),
+            IndexKeyKind::Expression(text, _) => expressions::over_table(text, rows, catalog),
         };
         let own =
             partitioned.inheritance.key.as_ref().ok_or_else(|| corrupt("a partitioned table has no key"))?;
@@ -184,8 +185,8 @@ impl Router {
             return Err(error);
         }
         let show = |(value, part): (&Datum, &Expr)| match calls::as_key(part) {
-            Some(own) => exec_state::table_key::show(&key::value(value, own.ty()), own.ty(), eval.settings()),
-            None => exec_state::table_key::show(value, part.ty(), eval.settings()),
+            Some(own) => table_key::show(&key::value(value, own.ty()), own.ty(), eval.settings()),
+            None => table_key::show(value, part.ty(), eval.settings()),
         };
         let values: Vec<String> = level.key(row, &eval)?.iter().zip(&level.key).map(show).collect();
         let names = deparse::partition::key_parts(&table, Style::of(true));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::TableDescriptor;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, RowLayout, Type};
-use exec_state::pushdown::fold;
+use exec_state::node::pushdown::fold;
 use sql_eval::program::{OnRow, RowCheck};
 use sql_eval::{Expr, RowUpdate};
 

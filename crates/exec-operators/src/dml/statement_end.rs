@@ -2,7 +2,7 @@
 
 use base::Key;
 use base::map::HashSet;
-use exec_state::state::deferred::{Check, RemovedKey, UniqueKeys};
+use exec_state::transaction::deferred::{Check, RemovedKey, UniqueKeys};
 
 use super::backlog::Backlog;
 use crate::triggers::queue::Queue;

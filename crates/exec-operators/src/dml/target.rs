@@ -9,7 +9,8 @@ use catalog::TriggerEvent::{self, Delete, Insert, Update};
 use catalog::{ColumnId, RelationKind, TableDescriptor, TriggerTiming};
 use datum::volatility::Volatility;
 use datum::{Datum, Error, Result};
-use exec_state::state::deferred::{Check, RemovedKey};
+use exec_state::basics::expressions;
+use exec_state::transaction::deferred::{Check, RemovedKey};
 use sql::plan::{PlanKind, RowPlan, RowStep};
 use sql_eval::{EvalContext, Expr};
 
@@ -301,7 +302,7 @@ pub(super) async fn act_on(
     let read_at = ReadAt::now(cx);
     let (mut checks, mut assignments) = (Vec::new(), Vec::new());
     if let Some((columns, values)) = set {
-        checks = exec_state::expressions::checks_of(table, &cx.session().catalog)?;
+        checks = expressions::checks_of(table, &cx.session().catalog)?;
         assignments.extend(
             columns.iter().zip(values).filter_map(|(id, value)| Some((table.column_ordinal(*id)?, value))),
         );

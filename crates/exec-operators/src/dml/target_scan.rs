@@ -5,7 +5,7 @@
 
 use base::Key;
 use datum::{Batch, Result};
-use exec_state::pushdown;
+use exec_state::node::pushdown;
 use sql::plan::{self, LockWaitPolicy, RowLock};
 use txn::Read;
 

@@ -10,7 +10,7 @@ use catalog::TriggerEvent::{self, Delete, Insert, Update};
 use catalog::{ColumnId, TriggerTiming};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
-use exec_state::state::deferred::{Check, RemovedKey};
+use exec_state::transaction::deferred::{Check, RemovedKey};
 
 use super::changed::require_same_layout;
 use super::tree_writer::{Member, TreeWriter};

@@ -14,8 +14,8 @@ use base::{Key, Span};
 use catalog::{IndexId, IndexLayout, KeyRules, TableDescriptor, TableLayout};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
-use exec_state::error::out_of_memory;
-use exec_state::state::deferred::UniqueKeys;
+use exec_state::basics::error::out_of_memory;
+use exec_state::transaction::deferred::UniqueKeys;
 
 use super::backlog::{BlockReader, BlockWriter, WAITING_BYTES_MAX};
 use super::{RowWriter, claims, exclusion, violation};

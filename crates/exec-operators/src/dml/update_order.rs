@@ -7,8 +7,8 @@ use base::Key;
 use catalog::{IndexLayout, TableDescriptor, TableLayout};
 use datum::regions::in_region;
 use datum::{Datum, Result};
-use exec_state::state::RowWrite;
-use exec_state::unique_order::{self, KeyMoves, Order};
+use exec_state::basics::unique_order::{self, KeyMoves, Order};
+use exec_state::transaction::RowWrite;
 
 use super::exclusion::Probe;
 use super::{RowWriter, unique};

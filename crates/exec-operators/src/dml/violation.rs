@@ -3,8 +3,8 @@
 use catalog::{ColumnId, IndexDescriptor, IndexKeyKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings};
-use exec_state::state::StatementSession;
-use exec_state::table_key::{self, may_see_index, show};
+use exec_state::basics::table_key::{self, may_see_index, show};
+use exec_state::transaction::StatementSession;
 use sql_eval::EvalContext;
 
 use crate::Cx;
@@ -105,7 +105,7 @@ pub fn unique(
     session: &StatementSession,
 ) -> Error {
     let key = index_key(table, index, row, exprs, EvalContext::of(session).settings());
-    let key = exec_state::table_key::with_routine_names(key, &session.catalog);
+    let key = table_key::with_routine_names(key, &session.catalog);
     let error = Error::new(
         sqlstate::UNIQUE_VIOLATION,
         format!("duplicate key value violates unique constraint \"{}\"", index.name),

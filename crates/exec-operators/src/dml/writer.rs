@@ -10,10 +10,10 @@ use bytes::Bytes;
 use catalog::{IndexLayout, IndexState, KeyedChange, TableDescriptor, TableLayout};
 use datum::regions::are_twins;
 use datum::{Datum, Result};
-use exec_state::counters::RowChange;
-use exec_state::key_columns::is_key_index;
-use exec_state::kv::Move;
-use exec_state::state::RowWrite;
+use exec_state::basics::key_columns::is_key_index;
+use exec_state::session::counters::RowChange;
+use exec_state::transaction::RowWrite;
+use exec_state::transaction::kv::Move;
 use parking_lot::Mutex;
 use sql_eval::{EvalContext, Expr};
 

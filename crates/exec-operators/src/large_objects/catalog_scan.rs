@@ -3,9 +3,9 @@
 use base::Key;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use datum::{Batch, Datum, Result};
-use exec_state::error::out_of_memory;
-use exec_state::large_object_store::{Metadata, Part, next_entries, numbers};
-use exec_state::pushdown::fold;
+use exec_state::basics::error::out_of_memory;
+use exec_state::node::pushdown::fold;
+use exec_state::transaction::large_object_store::{Metadata, Part, next_entries, numbers};
 use sql_eval::Expr;
 use sql_eval::function::Comparison;
 use txn::{ScanOptions, ScanStream};

@@ -6,11 +6,12 @@ use catalog::DescriptorId;
 use catalog::access::Privileges;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
-use exec_state::api::void;
-use exec_state::error::out_of_memory;
-use exec_state::large_object_store::{Metadata, PRIVILEGES, SIZE_MAX, Store};
-use exec_state::state::open_objects::OpenObject;
-use exec_state::state::{ReadsAt, Tx, read_only};
+use exec_state::basics::api::void;
+use exec_state::basics::error::out_of_memory;
+use exec_state::session::read_only;
+use exec_state::transaction::large_object_store::{Metadata, PRIVILEGES, SIZE_MAX, Store};
+use exec_state::transaction::open_objects::OpenObject;
+use exec_state::transaction::{ReadsAt, Tx};
 use proto::BoxFuture;
 
 use crate::Cx;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::memory::Reservation;
 use datum::Result;
-use exec_state::counters::ScanTarget;
+use exec_state::session::counters::ScanTarget;
 use proto::BoxFuture;
 use sql::plan::{Plan, PlanKind, Scan};
 use sql_eval::Expr;

@@ -11,7 +11,7 @@ use base::map::HashMap;
 use base::memory::Reservation;
 use bytes::Bytes;
 use datum::{Batch, Datum, Result};
-use exec_state::error::out_of_memory;
+use exec_state::basics::error::out_of_memory;
 use txn::Read;
 
 use super::LockedTable;

@@ -6,7 +6,8 @@ use base::Key;
 use base::map::HashMap;
 use bytes::Bytes;
 use datum::{Batch, Datum, Result};
-use exec_state::{bounds, pushdown};
+use exec_state::basics::bounds;
+use exec_state::node::pushdown;
 use sql::plan::Scan;
 use sql_eval::Expr;
 

@@ -3,8 +3,8 @@
 use base::Key;
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Result};
-use exec_state::counters::SessionCounters;
-use exec_state::state::Tx;
+use exec_state::session::counters::SessionCounters;
+use exec_state::transaction::Tx;
 use proto::LockPurpose;
 use sql::plan::{LockWaitPolicy, Pace, Plan, PlanKind, RowLock};
 use sql_eval::{EvalContext, Expr};

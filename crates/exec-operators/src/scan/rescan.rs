@@ -1,7 +1,8 @@
 //! [`Rescan`]: the scan of a subquery, for one outer row after the other.
 
 use datum::Result;
-use exec_state::{bounds, pushdown};
+use exec_state::basics::bounds;
+use exec_state::node::pushdown;
 use sql::plan;
 use sql_eval::Expr;
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use base::memory::Reservation;
 use base::{Key, Span};
 use datum::{Batch, Error, Result, RowLayout, Shards};
-use exec_state::error::{corrupt, out_of_memory};
+use exec_state::basics::error::{corrupt, out_of_memory};
 use proto::{LockOptions, ScanRows};
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};

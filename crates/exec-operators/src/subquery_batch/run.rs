@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base::map::HashMap;
 use base::memory::Reservation;
 use datum::{Datum, Result};
-use exec_state::counters::SessionCounters;
+use exec_state::session::counters::SessionCounters;
 use proto::BoxFuture;
 use sql::effects::volatile;
 use sql::plan::ApplyKind;

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use catalog::{FIRST_USER_ID, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
-use exec_state::state::{SessionShared, TransitionTable, TriggerData};
+use exec_state::session::{SessionShared, TransitionTable, TriggerData};
 
 use crate::{AsOwner, Cx};
 

@@ -13,9 +13,9 @@ use base::map::HashMap;
 use base::memory::Reservation;
 use catalog::{DescriptorId, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
 use datum::{Batch, Datum, Result};
-use exec_state::error::out_of_memory;
-use exec_state::state::TransitionTable;
-use exec_state::state::deferred::{Change, Check, RemovedKey, RowEvent};
+use exec_state::basics::error::out_of_memory;
+use exec_state::session::TransitionTable;
+use exec_state::transaction::deferred::{Change, Check, RemovedKey, RowEvent};
 use sql_eval::Expr;
 
 use self::rows_ahead::RowsAhead;

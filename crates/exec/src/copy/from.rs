@@ -11,9 +11,9 @@ use exec_operators::dml::target::Target;
 use exec_operators::dml::{RowWriter, boxed, foreign_keys};
 use exec_operators::triggers::Operation;
 use exec_operators::{Cx, StatementState, eval_rows};
-use exec_state::api::Sink as _;
-use exec_state::copy_progress::{CopyCounts, CopyKind, CopyProgress};
-use exec_state::error::{client_gone, is_retryable};
+use exec_state::basics::api::Sink as _;
+use exec_state::basics::error::{client_gone, is_retryable};
+use exec_state::observation::copy_progress::{CopyCounts, CopyKind, CopyProgress};
 use sql::statement::{Copy, CopyFormat, CopyWhat};
 
 use super::encoding_of;

@@ -13,9 +13,9 @@ use std::sync::Arc;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::{Batch, ColumnType, Datum, Error, Result, Type};
-use exec_state::copy_progress::CopyCounts;
 use exec_state::node::Node;
-use exec_state::state::StatementSession;
+use exec_state::observation::copy_progress::CopyCounts;
+use exec_state::transaction::StatementSession;
 use sql::statement::{Copy, CopyFormat, CopyWhat};
 use tokio::time::Instant;
 

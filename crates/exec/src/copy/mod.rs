@@ -7,7 +7,7 @@ mod skipping;
 pub(crate) mod to;
 
 use datum::charset::Encoding;
-use exec_state::state::SessionShared;
+use exec_state::session::SessionShared;
 use sql::statement::{CopyFormat, CopyOptions};
 
 /// The encoding of a copy's text, unless it is UTF8. The option ENCODING applies to text and CSV. Text in binary

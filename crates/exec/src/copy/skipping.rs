@@ -3,7 +3,7 @@
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result};
 use exec_operators::{Cx, eval_rows};
-use exec_state::api::Severity;
+use exec_state::basics::api::Severity;
 use sql::statement::CopySkipping;
 
 use super::from::cut;

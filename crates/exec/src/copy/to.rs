@@ -5,9 +5,9 @@ use std::sync::Arc;
 use datum::charset::Encoding;
 use datum::{Datum, FormatSettings, Result, Type};
 use exec_operators::Running;
-use exec_state::api::{Sink as _, flush_if_full};
-use exec_state::copy_progress::{CopyCounts, CopyKind, CopyProgress};
-use exec_state::error::client_gone;
+use exec_state::basics::api::{Sink as _, flush_if_full};
+use exec_state::basics::error::client_gone;
+use exec_state::observation::copy_progress::{CopyCounts, CopyKind, CopyProgress};
 use sql::plan::Query;
 use sql::statement::{Copy, CopyFormat, CopyOptions};
 

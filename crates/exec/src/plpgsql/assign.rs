@@ -6,7 +6,7 @@ use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::value::FieldNames;
 use datum::{ColumnType, Datum, Error, Result, Type};
-use exec_state::api::Field;
+use exec_state::basics::api::Field;
 use sql_eval::Expr;
 use sql_plpgsql::{Target, Targets, VariableId};
 

@@ -2,8 +2,8 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Severity;
-use exec_state::state::StatementSession;
+use exec_state::basics::api::Severity;
+use exec_state::transaction::StatementSession;
 use sql_eval::expr::Session;
 
 use super::Interpreter;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use catalog::{CatalogView, DescriptorId, PlanReads, SessionCatalog, Snapshot};
 use datum::Result;
-use exec_state::planted::{self, Bug};
-use exec_state::state::{Invocation, StatementSession};
+use exec_state::basics::planted::{self, Bug};
+use exec_state::session::Invocation;
+use exec_state::transaction::StatementSession;
 use parking_lot::Mutex;
 use sql_plpgsql::Program;
 

@@ -2,7 +2,8 @@
 
 use datum::error::{Fields, sqlstate};
 use datum::{Datum, Error, Result, Type};
-use exec_state::api::Severity;
+use exec_state::basics::api::Severity;
+use exec_state::basics::error::out_of_memory;
 use sql_eval::expr::Session;
 use sql_plpgsql::{
     Condition, Diagnostic, Exceptions, Level, Raise, RaiseOption, Sql, Statement, Target, conditions,
@@ -120,7 +121,7 @@ impl Interpreter<'_, '_> {
             } else if let Some(arg) = args.next() {
                 let text = self.eval_text(arg).await?;
                 let text = text.as_deref().unwrap_or("<NULL>");
-                memory.grow(text.len() as u64).map_err(exec_state::error::out_of_memory)?;
+                memory.grow(text.len() as u64).map_err(out_of_memory)?;
                 message.push_str(text);
             }
         }

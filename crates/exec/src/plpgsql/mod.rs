@@ -25,10 +25,11 @@ use catalog::{CatalogView, RoutineDescriptor, RoutineKind, RoutineType};
 use datum::builtin::Builtin;
 use datum::value::Array;
 use datum::{ColumnType, Datum, Error, Result, Type};
-use exec_state::api::Severity;
-use exec_state::state::call_stack::{CallStack, Place, StackEntry};
-use exec_state::state::variable_memory::VariableMemory;
-use exec_state::state::{Invocation, StatementSession, TriggerData};
+use exec_state::basics::api::Severity;
+use exec_state::session::call_stack::{CallStack, Place, StackEntry};
+use exec_state::session::variable_memory::VariableMemory;
+use exec_state::session::{Invocation, TriggerData};
+use exec_state::transaction::StatementSession;
 use parking_lot::Mutex;
 use sql_plpgsql::{Header, Parameter, Program};
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
-use exec_state::state::call_stack::sql_line;
+use exec_state::session::call_stack::sql_line;
 use parking_lot::Mutex;
 use sql::{Parsed, StatementKind};
 use sql_plpgsql::{CallArgument, Dynamic, Form, IntoClause, Query, Sql};

@@ -4,9 +4,9 @@ use catalog::RoutineKind;
 use datum::error::sqlstate;
 use datum::value::FieldNames;
 use datum::{ColumnType, Datum, Error, Result, Type};
-use exec_state::api::void;
-use exec_state::error::out_of_memory;
-use exec_state::state::call_stack::Place;
+use exec_state::basics::api::void;
+use exec_state::basics::error::out_of_memory;
+use exec_state::session::call_stack::Place;
 use sql_plpgsql::{Form, Query, Sql};
 
 use super::assign::Columns;

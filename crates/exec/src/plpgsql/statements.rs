@@ -3,7 +3,7 @@
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_operators::Deep;
-use exec_state::state::call_stack::Place;
+use exec_state::session::call_stack::Place;
 use sql_plpgsql::{Action, Block, Case, LabelId, Statement, VariableId};
 
 use super::queries::in_sql;

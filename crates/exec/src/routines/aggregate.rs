@@ -1,7 +1,7 @@
 //! Computes a user's aggregate from the rows of one group.
 
 use datum::{Datum, Result};
-use exec_state::state::Invocation;
+use exec_state::session::Invocation;
 use sql_eval::Expr;
 
 use crate::session::Frame;

@@ -6,7 +6,8 @@ use catalog::{DescriptorId, Language, RoutineDescriptor};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use exec_operators::{Cx, Deep};
-use exec_state::state::{Invocation, StatementSession, TriggerData};
+use exec_state::session::{Invocation, TriggerData};
+use exec_state::transaction::StatementSession;
 use sql_eval::routine::{HEADER, Mark};
 
 use crate::session::{Frame, NestedSession, Session};

@@ -16,8 +16,9 @@ mod sql_body;
 use catalog::{DescriptorId, Language, RoutineDescriptor};
 use datum::{Datum, Result};
 use exec_operators::{Cx, Deep, RoutineRunner};
-use exec_state::state::firing_event::FiringEvent;
-use exec_state::state::{StatementSession, TriggerData};
+use exec_state::session::TriggerData;
+use exec_state::session::firing_event::FiringEvent;
+use exec_state::transaction::StatementSession;
 use proto::BoxFuture;
 
 /// Runs routines in SQL and PL/pgSQL for operators, triggers and DDL.

@@ -12,9 +12,9 @@ use catalog::{DatabaseEvent, SessionCatalog};
 use datum::semantics::Semantics;
 use datum::{Result, Type};
 use exec_ddl::EventReport;
-use exec_state::api::Sink;
-use exec_state::state::Invocation;
-use exec_state::state::firing_event::FiringEvent;
+use exec_state::basics::api::Sink;
+use exec_state::session::Invocation;
+use exec_state::session::firing_event::FiringEvent;
 use proto::BoxFuture;
 use sql::{Parsed, Statement};
 

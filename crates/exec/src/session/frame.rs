@@ -16,12 +16,13 @@ use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Error, Result, Type};
 use exec_operators::{StatementState, TxHandle, batch_bytes};
-use exec_state::api::{Completion, Field, Severity};
-use exec_state::error::{is_retryable, out_of_memory};
-use exec_state::kv::{CheckScope, SuspendedScope};
-use exec_state::planted::{self, Bug};
-use exec_state::state::variable_memory::VariableMemory;
-use exec_state::state::{Invocation, StatementSession};
+use exec_state::basics::api::{Completion, Field, Severity};
+use exec_state::basics::error::{is_retryable, out_of_memory};
+use exec_state::basics::planted::{self, Bug};
+use exec_state::session::Invocation;
+use exec_state::session::variable_memory::VariableMemory;
+use exec_state::transaction::kv::{CheckScope, SuspendedScope};
+use exec_state::transaction::{AsyncOperation, StatementSession};
 use sql::plan::PlanKind;
 use sql::statement::FetchDirection;
 use sql::{Parsed, Statement, StatementKind, Variables};
@@ -439,7 +440,7 @@ impl<'a> Frame<'a> {
 
     async fn eval_waiting(
         &mut self,
-        operation: exec_state::state::AsyncOperation,
+        operation: AsyncOperation,
         expr: &Expr,
         params: &[Datum],
         state: &mut StatementState,
@@ -536,19 +537,19 @@ impl<'a> Frame<'a> {
         Ok(Outcome { columns, rows: batches.into_iter().flat_map(Batch::into_rows).collect(), count })
     }
 
-    /// See [`exec_state::state::Tx::begin_checks`].
+    /// See [`exec_state::transaction::Tx::begin_checks`].
     pub fn begin_checks(&mut self) -> Option<CheckScope> {
         let shared = &self.session.shared;
         self.session.tx.as_mut()?.begin_checks(|| shared.routines.call_stack.depth())
     }
 
-    /// See [`exec_state::state::Tx::end_checks`].
+    /// See [`exec_state::transaction::Tx::end_checks`].
     pub async fn end_checks(&mut self, scope: CheckScope, failure: Option<Error>) -> Result<()> {
         let Some(tx) = &mut self.session.tx else { return Ok(()) };
         tx.end_checks(scope, failure).await
     }
 
-    /// See [`exec_state::state::Tx::suspend_checks`].
+    /// See [`exec_state::transaction::Tx::suspend_checks`].
     pub async fn suspend_checks(&mut self) -> Result<Option<SuspendedScope>> {
         let Some(tx) = &mut self.session.tx else { return Ok(None) };
         tx.suspend_checks().await.map(Some)

@@ -6,7 +6,7 @@ use base::memory::Reservation;
 use datum::error::sqlstate;
 use datum::interrupt::Interrupt;
 use datum::{Datum, Error, Result};
-use exec_state::error::out_of_memory;
+use exec_state::basics::error::out_of_memory;
 
 use super::Session;
 use super::portal::{Portal, Prepared};

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::TxnStatus;
+use exec_state::basics::api::TxnStatus;
 use tokio::time::Instant;
 
 use super::{Block, Session};

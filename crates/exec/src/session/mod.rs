@@ -55,11 +55,16 @@ use catalog::{SessionCatalog, is_users};
 use datum::builtin::tid::{self, TidNumbers};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
-use exec_state::api::{Completion, Field, Format, Sink, Startup, TxnStatus, flush_if_full};
-use exec_state::cancel::CancelHandle;
-use exec_state::login::Login;
+use exec_state::basics::api::{Completion, Field, Format, Sink, Startup, TxnStatus, flush_if_full};
 use exec_state::node::Node;
-use exec_state::state::{RecordedValues, SessionShared, Tx};
+use exec_state::node::hot_rows::ReadLocking;
+use exec_state::node::login::Login;
+use exec_state::node::status::QUERY_BYTES_MAX;
+use exec_state::session::SessionShared;
+use exec_state::session::cancel::CancelHandle;
+use exec_state::session::settings::Settings;
+use exec_state::transaction::Tx;
+use exec_state::transaction::statement::RecordedValues;
 use proto::BoxFuture;
 use sql::{Parsed, StatementKind};
 use sql_eval::{EvalContext, Expr};
@@ -137,7 +142,7 @@ pub struct Session {
     nesting: nested::Nesting,
     /// Set if it runs routines for a statement of the client's session. That session logs and replays the statement, so
     /// it decides which rows are locked.
-    caller: Option<exec_state::hot_rows::ReadLocking>,
+    caller: Option<ReadLocking>,
     /// FORCE ROW LEVEL SECURITY does not apply to its own statements.
     is_unforced: bool,
 }
@@ -191,7 +196,7 @@ impl Session {
         startup: &Startup,
         (backend_pid, secret): (i32, i32),
         database: &catalog::DatabaseDescriptor,
-        settings: exec_state::settings::Settings,
+        settings: Settings,
     ) -> Session {
         let reported = (settings.generation, settings.reported());
         let observer = observe::recording::Observer::new(settings.cached());
@@ -814,9 +819,9 @@ impl Session {
         let now = self.node.now();
         self.shared.set_activity(|activity| {
             activity.query.clear();
-            activity.query.push_str(
-                text.get(..text.floor_char_boundary(exec_state::status::QUERY_BYTES_MAX)).unwrap_or_default(),
-            );
+            activity
+                .query
+                .push_str(text.get(..text.floor_char_boundary(QUERY_BYTES_MAX)).unwrap_or_default());
             activity.query_start = now;
             activity.state_change = now;
             activity.state = "active";

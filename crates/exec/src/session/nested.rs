@@ -2,7 +2,7 @@
 //!
 //! A routine can run any statement, so it needs a [`Session`]. But the statement that calls it has borrowed the
 //! client's session. So that statement makes a nested session, and lends it the transaction and the cursors for each
-//! call. Settings, sequence values, notices and locks are in [`SessionShared`](exec_state::state::SessionShared),
+//! call. Settings, sequence values, notices and locks are in [`SessionShared`](exec_state::session::SessionShared),
 //! which both have. docs/internals/decisions/0041 says why a function does not run in the client's session.
 
 use std::sync::Arc;
@@ -10,8 +10,9 @@ use std::sync::Arc;
 use base::map::HashMap;
 use datum::{Error, Result};
 use exec_operators::{Calls, Cx, StatementState, TxHandle};
-use exec_state::hot_rows::ReadLocking;
-use exec_state::state::{TransitionTable, Tx};
+use exec_state::node::hot_rows::ReadLocking;
+use exec_state::session::TransitionTable;
+use exec_state::transaction::Tx;
 
 use super::portal::Portal;
 use super::{Block, Session};

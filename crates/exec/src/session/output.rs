@@ -6,8 +6,8 @@ use base::memory::Account;
 use catalog::SessionCatalog;
 use datum::{Batch, ColumnType, FormatSettings, Result};
 use exec_operators::batch_bytes;
-use exec_state::api::{Field, Format, Rows, Sink as _, flush_if_full};
-use exec_state::error::{client_gone, out_of_memory};
+use exec_state::basics::api::{Field, Format, Rows, Sink as _, flush_if_full};
+use exec_state::basics::error::{client_gone, out_of_memory};
 
 use super::replay::Recorder;
 

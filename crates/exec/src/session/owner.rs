@@ -7,10 +7,10 @@ use bytes::Bytes;
 use catalog::{DescriptorId, RoleDescriptor, Snapshot, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
-use exec_state::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup};
-use exec_state::error::{corrupt, from_txn};
+use exec_state::basics::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup};
+use exec_state::basics::error::{corrupt, from_txn};
 use exec_state::node::Node;
-use exec_state::settings::Identity;
+use exec_state::session::settings::Identity;
 use proto::BoxFuture;
 
 use super::Session;

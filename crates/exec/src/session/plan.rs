@@ -13,11 +13,13 @@ use base::version::Version;
 use catalog::access::Rights;
 use catalog::{PlanReads, SessionCatalog};
 use datum::{Datum, Error, Result, Type};
-use exec_state::api::Field;
-use exec_state::conflict::newer_storage;
-use exec_state::error::is_retryable;
-use exec_state::state::{StatementSession, Tx};
-use exec_state::table_locks::WeakLocks;
+use exec_state::basics::api::Field;
+use exec_state::basics::conflict::newer_storage;
+use exec_state::basics::error::is_retryable;
+use exec_state::services::job_rows;
+use exec_state::session::settings;
+use exec_state::transaction::table_locks::WeakLocks;
+use exec_state::transaction::{StatementSession, Tx};
 use sql::plan::Plan;
 use sql::{Statement, StatementKind};
 
@@ -332,7 +334,7 @@ impl Session {
                 (Some(text("transaction_isolation")), Vec::new())
             }
             Statement::Show(Some(name)) => {
-                let name = exec_state::settings::definition(name).map_or(name.as_str(), |d| d.name);
+                let name = settings::definition(name).map_or(name.as_str(), |d| d.name);
                 (Some(text(name)), Vec::new())
             }
             Statement::SplitAt { .. }
@@ -341,7 +343,7 @@ impl Session {
             | Statement::ShowRangeLog
             | Statement::ShowRegions(_)
             | Statement::ShowZone(_) => (Some(super::statements::ranges::fields(&statement)), Vec::new()),
-            Statement::Job(job) => (exec_state::job_rows::fields(&job.command), job.params.clone()),
+            Statement::Job(job) => (job_rows::fields(&job.command), job.params.clone()),
             Statement::Fetch { name, only_move: false, .. } => {
                 (Box::pin(self.portal_fields(name)).await?.map(Arc::unwrap_or_clone), Vec::new())
             }

@@ -12,9 +12,10 @@ use std::sync::Arc;
 use catalog::access::Rights;
 use catalog::{DescriptorId, PlanReads, SessionCatalog, Snapshot};
 use datum::{FormatSettings, PlannerSettings};
-use exec_state::planted::{self, Bug};
-use exec_state::settings::Settings;
-use exec_state::state::{SessionReads, StatementSession, Tx};
+use exec_state::basics::planted::{self, Bug};
+use exec_state::session::settings::Settings;
+use exec_state::transaction::statement::SessionReads;
+use exec_state::transaction::{StatementSession, Tx};
 use parking_lot::Mutex;
 
 use super::Session;

@@ -15,8 +15,8 @@ use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 use exec_operators::kept_rows::{KeptRows, PageCache};
 use exec_operators::{BATCH_ROWS, Cx, Running, StatementState, TxHandle, split};
-use exec_state::changefeeds::FeedRows;
 use exec_state::node::Node;
+use exec_state::services::changefeeds::FeedRows;
 
 use super::portal::Bound;
 use super::transaction::restart::{self, RowLimit};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datum::Result;
-use exec_state::state::ListedStatement;
+use exec_state::session::ListedStatement;
 use system_views::PreparedStatement;
 
 use super::Session;

@@ -3,7 +3,7 @@
 use catalog::access::Rights;
 use catalog::{DescriptorId, system};
 use datum::Result;
-use exec_state::error::denied;
+use exec_state::basics::error::denied;
 use sql::{Statement, Uses};
 
 use super::Session;

@@ -2,8 +2,8 @@
 
 use base::Timestamp;
 use datum::Result;
-use exec_state::publisher::Caller;
-use exec_state::time::snapshot_identifier;
+use exec_state::basics::time::snapshot_identifier;
+use exec_state::services::publisher::Caller;
 use proto::BoxFuture;
 use sql::StatementKind;
 

@@ -1,7 +1,7 @@
-//! Where a session waits for the [limits](exec_state::limits) of its role and its database.
+//! Where a session waits for the [limits](exec_state::session::limits) of its role and its database.
 
 use datum::Result;
-use exec_state::cancel::CancelHandle;
+use exec_state::session::cancel::CancelHandle;
 use sql::StatementKind;
 use tokio::time::Instant;
 

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use catalog::RoutineDescriptor;
 use datum::Result;
-use exec_state::settings::Identity;
-use exec_state::state::{FixedRole, SessionShared};
+use exec_state::session::read_only::SETTING;
+use exec_state::session::settings::Identity;
+use exec_state::session::{FixedRole, SessionShared};
 
 use super::Session;
 
@@ -63,7 +64,7 @@ impl Session {
         }
         saved.identity = Some(identity);
         for (name, value) in &routine.settings {
-            if name == exec_state::state::read_only::SETTING {
+            if name == SETTING {
                 saved.read_only = Some(shared.is_read_only());
             }
             let before = shared.change_settings(|settings| settings.get(name));

@@ -16,7 +16,7 @@ use base::map::HashMap;
 use base::memory::{Account, Reservation};
 use datum::error::sqlstate;
 use datum::{Datum, Result, Type};
-use exec_state::planted::{self, Bug};
+use exec_state::basics::planted::{self, Bug};
 use sql::parse::Template;
 use sql::plan::Query;
 use sql::{InferredParam, Parsed};

@@ -2,7 +2,7 @@
 
 use base::planted::Planted;
 use catalog::planted::Bug as CatalogBug;
-use exec_state::planted::Bug;
+use exec_state::basics::planted::{self, Bug};
 
 use crate::support::{Client, World};
 
@@ -44,7 +44,7 @@ async fn is_stale([setup, query, event]: [&str; 3]) -> bool {
 #[tokio::test]
 async fn pc1_to_pc3_a_plan_ends_with_each_of_its_inputs() {
     use catalog::planted::plant as in_catalog;
-    use exec_state::planted::plant;
+    use exec_state::basics::planted::plant;
     let ids = "SELECT id FROM t ORDER BY id";
     let cases: [(fn() -> Planted, [&str; 3]); 15] = [
         (|| in_catalog(CatalogBug::PlanIgnoresDescriptors), ["", "TABLE t", "ALTER TABLE t ADD more int"]),
@@ -169,7 +169,7 @@ async fn pc1_the_plans_of_a_routine_end_with_the_types_of_its_variables() {
         (Bug::PlanIgnoresVariables, "SELECT in_record()", shift),
     ] {
         assert!(!routine_is_stale(query, change).await, "{query}");
-        let _planted = exec_state::planted::plant(bug);
+        let _planted = planted::plant(bug);
         assert!(routine_is_stale(query, change).await, "with its planted bug: {query}");
     }
     for query in ["SELECT declared()", &format!("SELECT of_record({row})")] {

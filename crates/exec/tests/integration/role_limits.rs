@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use exec_state::planted::{self, Bug};
+use exec_state::basics::planted::{self, Bug};
 use tokio::time::{Instant, sleep};
 
 use crate::support::{Client, World};

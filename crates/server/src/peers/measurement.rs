@@ -2,8 +2,9 @@
 
 use base::{GroupId, RangeId, Span, Timestamp};
 use exec::blocking::NodeLocks;
+use exec::id_registry::IdStatus;
 use exec::plan_pins::OutlineAnswer;
-use exec::running_ids::{IdReport, IdStatus};
+use exec::running_ids::IdReport;
 use exec::totals::{CounterFilter, NodeCounters};
 use exec::{CopyStatus, IndexBuild};
 

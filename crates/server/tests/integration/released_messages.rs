@@ -135,7 +135,7 @@ fn calls_of_version_7_keep_their_bytes() {
     check::<(StatementReport, Vec<MultiRangeCalls>)>(recorded, "statements-answer");
     check::<Vec<exec::CopyStatus>>(recorded, "copies-answer");
     check::<exec::running_ids::IdReport>(recorded, "ids-answer");
-    check::<Option<exec::running_ids::IdStatus>>(recorded, "id-status-answer");
+    check::<Option<exec::id_registry::IdStatus>>(recorded, "id-status-answer");
     check::<Question>(recorded, "question");
     check::<Answer>(recorded, "answer");
 
@@ -143,7 +143,7 @@ fn calls_of_version_7_keep_their_bytes() {
     recorded.has_variants::<proto::ExistingKeys>(&[]);
     recorded.has_variants::<server::peers::range_lookup::Lookup>(&[]);
     recorded.has_variants::<server::placement::settle::Step>(&["Leave"]);
-    recorded.has_variants::<exec::running_ids::IdStatus>(&[]);
+    recorded.has_variants::<exec::id_registry::IdStatus>(&[]);
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use datum::{Datum, Result};
-use exec_state::state::TransitionTable;
-use exec_state::state::deferred::{Change, RowEvent};
+use exec_state::session::TransitionTable;
+use exec_state::transaction::deferred::{Change, RowEvent};
 
 use super::{Event, fire_row};
 use crate::calls_ahead::{self, CallsAhead};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use datum::Result;
-use exec_state::error::out_of_memory;
-use exec_state::state::deferred::{Change, RowEvent};
+use exec_state::basics::error::out_of_memory;
+use exec_state::transaction::deferred::{Change, RowEvent};
 
 use super::{Event, change_bytes};
 use crate::Cx;

@@ -6,7 +6,7 @@ use catalog::{DescriptorId, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_ddl::{Commutes, commutes, has_changed_routine};
-use exec_state::table_locks::{Fence, Mode, Wait};
+use exec_state::transaction::table_locks::{Fence, Mode, Wait};
 use sql::Statement;
 use table_locks::stops_writers;
 

@@ -2,7 +2,8 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::error::from_txn;
+use exec_state::basics::conflict::RETRY_HINT;
+use exec_state::basics::error::from_txn;
 
 use crate::session::run::cancellable;
 use crate::session::{Block, Session};
@@ -29,7 +30,7 @@ impl Session {
                 let message = "could not serialize access because a row lock was lost";
                 Err(Error::new(sqlstate::SERIALIZATION_FAILURE, message)
                     .detail("A node has failed or was cut off. Other transactions may have locked or changed the row.")
-                    .hint(exec_state::conflict::RETRY_HINT))
+                    .hint(RETRY_HINT))
             }
             checked => checked.map_err(|error| from_txn(&error)),
         }

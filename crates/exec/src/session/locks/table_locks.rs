@@ -5,10 +5,10 @@ use std::sync::atomic::Ordering;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::conflict::serialization_failure;
-use exec_state::planted::{self, Bug};
-use exec_state::state::Tx;
-use exec_state::table_locks::{Locker, LostLock, Noted, ReachedTables, Wait, WeakLocks};
+use exec_state::basics::conflict::serialization_failure;
+use exec_state::basics::planted::{self, Bug};
+use exec_state::transaction::Tx;
+use exec_state::transaction::table_locks::{Locker, LostLock, Noted, ReachedTables, Wait, WeakLocks};
 use sql::Statement;
 use sql::statement::CopyWhat;
 

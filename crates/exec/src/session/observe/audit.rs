@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Completion;
-use exec_state::audit::{Event, Objects, Record};
-use exec_state::audit_classes::{Class, Classes};
-use exec_state::settings::Identity;
-use exec_state::state::StatementSession;
+use exec_state::basics::api::Completion;
+use exec_state::observation::audit::{Event, Record};
+use exec_state::session::audit_classes::{Class, Classes};
+use exec_state::session::settings::Identity;
+use exec_state::transaction::StatementSession;
+use exec_state::transaction::statement::audited_objects::Objects;
 use sql::statement::{CopyWhat, Discard};
 use sql::{Statement, StatementKind, Uses};
 

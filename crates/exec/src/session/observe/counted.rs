@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Completion;
-use exec_state::jobs::{Job, RunningJob};
-use exec_state::statement_intervals::{PlanDescription, Work};
-use exec_state::statement_stats::{Sample, StatementKey, TEXT_BYTES_MAX};
+use exec_state::basics::api::Completion;
+use exec_state::node::jobs::{Job, RunningJob};
+use exec_state::node::plan_pins;
+use exec_state::node::statement_intervals::{PlanDescription, Work};
+use exec_state::node::statement_stats::{Sample, StatementKey, TEXT_BYTES_MAX};
 use sql::StatementKind;
 use sql::plan::Query;
 use system_views::Counter;
@@ -195,7 +196,7 @@ fn description(query: &Query, kind: StatementKind) -> PlanDescription {
     text.shrink_to_fit();
     // FETCH and MOVE only run the plan of another statement.
     let is_own = matches!(kind, Select | Insert | Update | Delete | Merge | Declare | Copy | Ddl(_));
-    PlanDescription { text, outline: if is_own { exec_state::plan_pins::outline(query) } else { Vec::new() } }
+    PlanDescription { text, outline: if is_own { plan_pins::outline(query) } else { Vec::new() } }
 }
 
 /// The number at the end of a command tag such as `INSERT 0 3`.

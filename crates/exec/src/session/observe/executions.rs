@@ -1,11 +1,11 @@
-//! Passes the statements that have failed or were slow to the log and the history ([`exec_state::incidents`]), and notes
+//! Passes the statements that have failed or were slow to the log and the history ([`exec_state::observation::incidents`]), and notes
 //! DDL for the history.
 
 use std::time::Duration;
 
 use datum::Error;
 use datum::error::sqlstate;
-use exec_state::telemetry::{doubtful_text, has_arguments, shorten, statement_text};
+use exec_state::node::telemetry::{doubtful_text, has_arguments, shorten, statement_text};
 use history::Execution;
 use sql::plan::Query;
 use sql::statement::AlterDatabase;

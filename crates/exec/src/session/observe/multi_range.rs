@@ -5,7 +5,7 @@
 
 use std::sync::atomic::Ordering;
 
-use exec_state::statement_stats::StatementKey;
+use exec_state::node::statement_stats::StatementKey;
 
 use crate::session::Session;
 

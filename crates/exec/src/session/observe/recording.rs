@@ -1,5 +1,5 @@
 //! Decides which statements of a session are recorded, and passes them to the slow-statement log and to the exporter
-//! of traces ([`exec_state::telemetry`]).
+//! of traces ([`exec_state::node::telemetry`]).
 //!
 //! A transaction belongs to one trace: a statement without a `traceparent` continues the trace of the one before it.
 //! Drivers send COMMIT without a comment, and that is where the writes are replicated.
@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use base::trace::{self, Context, Kind, Recording, TraceParent};
 use datum::{Error, Result};
-use exec_state::api::Completion;
-use exec_state::incidents::SLOW;
-use exec_state::settings::CachedSettings;
-use exec_state::telemetry::{Report, SpanIds, shorten};
+use exec_state::basics::api::Completion;
+use exec_state::node::telemetry::{Report, SpanIds, shorten};
+use exec_state::observation::incidents::SLOW;
+use exec_state::session::settings::CachedSettings;
 use sql::StatementKind;
 use sql::plan::Query;
 

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use datum::{Error, Result};
-use exec_state::api::Completion;
-use exec_state::error::is_retryable;
+use exec_state::basics::api::Completion;
+use exec_state::basics::error::is_retryable;
 
 use super::log::StepKind;
 use super::{NullSink, Recorder, is_outside};

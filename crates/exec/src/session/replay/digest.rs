@@ -6,7 +6,7 @@
 use std::hash::Hasher;
 
 use datum::{ColumnType, Datum, Error, FormatSettings, Type};
-use exec_state::api::{Completion, Field, Severity};
+use exec_state::basics::api::{Completion, Field, Severity};
 use exec_state::node::DigestKey;
 use siphasher::sip128::{Hasher128, SipHasher13};
 

@@ -6,10 +6,11 @@
 //! "Absent, then present" has no serial order. But 23505 is true, and is what applications expect of this INSERT.
 
 use datum::{Error, Result};
-use exec_state::api::Completion;
-use exec_state::conflict::serialization_failure;
-use exec_state::error::is_retryable;
-use exec_state::planted::{self, Bug};
+use exec_state::basics::api::Completion;
+use exec_state::basics::conflict::serialization_failure;
+use exec_state::basics::error::is_retryable;
+use exec_state::basics::planted::{self, Bug};
+use exec_state::transaction::idempotency;
 use sql::{Statement, StatementKind};
 
 use super::ReplayState;
@@ -36,7 +37,7 @@ impl Session {
     pub(in crate::session) fn doom(&mut self, error: Error, duplicate: Option<Box<Duplicate>>) -> Error {
         // PostgreSQL reports 40001 at SERIALIZABLE too, and clients that ask for that level retry it.
         // But no retry helps against a used idempotency key.
-        let is_key = duplicate.as_ref().is_some_and(|it| exec_state::idempotency::is_refusal(&it.error));
+        let is_key = duplicate.as_ref().is_some_and(|it| idempotency::is_refusal(&it.error));
         let is_told = is_retryable(&error)
             && (is_key || !self.asked_rules().is_some_and(|rules| rules.validates_reads));
         let Some(duplicate) = duplicate.filter(|_| is_told) else { return error };

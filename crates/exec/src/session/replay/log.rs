@@ -7,9 +7,10 @@ use base::memory::Reservation;
 use base::{Key, Timestamp};
 use bytes::Bytes;
 use datum::Datum;
-use exec_state::api::Format;
-use exec_state::hot_rows::ReadKeys;
-use exec_state::state::{RecordedValues, SequenceValues};
+use exec_state::basics::api::Format;
+use exec_state::node::hot_rows::ReadKeys;
+use exec_state::session::SequenceValues;
+use exec_state::transaction::statement::RecordedValues;
 use sql::StatementKind;
 use tokio::time::Instant;
 

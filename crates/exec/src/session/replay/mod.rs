@@ -15,9 +15,9 @@
 //! | file | |
 //! |---|---|
 //! | `log.rs` | the steps, and what cannot be replayed |
-//! | `state/recorded_values.rs` | time, random numbers, sequence values: a replay gets the same ones |
+//! | `RecordedValues` of `exec-state` | time, random numbers, sequence values: a replay gets the same ones |
 //! | `recorder.rs`, `digest.rs` | the results |
-//! | [`exec_state::rmw_prediction`], [`exec_state::hot_rows`] | prevent conflicts that a replay cannot settle |
+//! | [`exec_state::node::rmw_prediction`], [`exec_state::node::hot_rows`] | prevent conflicts that a replay cannot settle |
 
 mod copy;
 pub(crate) mod digest;
@@ -30,14 +30,15 @@ use std::sync::Arc;
 use catalog::SessionCatalog;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Completion;
-use exec_state::conflict::{explain, serialization_failure};
-use exec_state::error::{conflict_of, is_retryable};
-use exec_state::hot_rows::ReadKeys;
-use exec_state::planted::{self, Bug};
-use exec_state::remedies::Situation;
-use exec_state::replay_metrics::Outcome;
-use exec_state::state::RecordedValues;
+use exec_state::basics::api::Completion;
+use exec_state::basics::conflict::{explain, serialization_failure};
+use exec_state::basics::error::{conflict_of, is_retryable};
+use exec_state::basics::planted::{self, Bug};
+use exec_state::node::hot_rows::ReadKeys;
+use exec_state::node::remedies::Situation;
+use exec_state::node::replay_metrics::Outcome;
+use exec_state::transaction::idempotency;
+use exec_state::transaction::statement::RecordedValues;
 use sql::StatementKind;
 use tokio::time::Instant;
 
@@ -496,7 +497,7 @@ impl Session {
             // Another attempt has taken its idempotency key meanwhile. That would have failed the whole transaction at
             // this step, unless the client could return to a savepoint.
             let is_final = self.tx.as_ref().is_none_or(|tx| tx.savepoints.is_empty());
-            let refusal = result.err().filter(|error| is_final && exec_state::idempotency::is_refusal(error));
+            let refusal = result.err().filter(|error| is_final && idempotency::is_refusal(error));
             return Err(refusal.map_or(Stop::Differs, Stop::Failed));
         }
         if result.is_err() {

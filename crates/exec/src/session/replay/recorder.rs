@@ -9,7 +9,7 @@
 //! ```
 
 use datum::Error;
-use exec_state::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink};
+use exec_state::basics::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink};
 use exec_state::node::DigestKey;
 use proto::BoxFuture;
 

@@ -6,8 +6,8 @@ use catalog::names::split_identifiers;
 use catalog::{CatalogView as _, SessionCatalog, system};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::restore_options::{Options, Request, TableRequest};
-use exec_state::state::{ReadsAt, StatementSession, Tx};
+use exec_state::services::restore_options::{Options, Request, TableRequest};
+use exec_state::transaction::{ReadsAt, StatementSession, Tx};
 use sql::statement::{TableTarget, Targets};
 
 fn search_path(session: &StatementSession) -> String {

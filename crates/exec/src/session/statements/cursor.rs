@@ -6,7 +6,7 @@ use std::sync::Arc;
 use datum::error::sqlstate;
 use datum::{Batch, Error, Result};
 use exec_operators::{Running, TxHandle};
-use exec_state::api::{Completion, Field, Format};
+use exec_state::basics::api::{Completion, Field, Format};
 use sql::StatementKind;
 use sql::plan::{Cte, PlanKind, Query};
 use sql::statement::FetchDirection;

@@ -3,7 +3,8 @@
 use catalog::{ColumnId, DescriptorId, SessionCatalog};
 use datum::{Datum, Result};
 use exec_operators::StatementState;
-use exec_state::state::{CursorPosition, OpenPortal};
+use exec_state::transaction::OpenPortal;
+use exec_state::transaction::statement::CursorPosition;
 use sql::plan::Query;
 
 use crate::session::Session;

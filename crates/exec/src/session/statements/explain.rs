@@ -7,6 +7,7 @@ use datum::{Batch, Error, FormatSettings, Result};
 use exec_operators::Running;
 use exec_operators::dml::commutative::Way;
 use exec_operators::explain::render;
+use exec_state::session::settings;
 use sql::Statement;
 use sql::explain::ReadCounts;
 use sql::plan::Query;
@@ -21,9 +22,8 @@ impl Session {
         explain.extras.planning = planning;
         if let Some(shown) = &mut explain.extras.settings {
             let settings = self.shared.settings();
-            let is_default = |name: &str, value: &str| {
-                exec_state::settings::definition(name).is_none_or(|it| it.default == value)
-            };
+            let is_default =
+                |name: &str, value: &str| settings::definition(name).is_none_or(|it| it.default == value);
             shown.extend(
                 settings
                     .all()

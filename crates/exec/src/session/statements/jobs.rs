@@ -9,11 +9,11 @@ use std::sync::Arc;
 use ::jobs::{JobId, JobStatus, State};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
-use exec_state::api::Severity;
-use exec_state::changefeeds::FeedRows;
-use exec_state::error::{denied, from_txn};
-use exec_state::job_rows::{self, Row};
-use exec_state::state::{SessionShared, read_only};
+use exec_state::basics::api::Severity;
+use exec_state::basics::error::{denied, from_txn};
+use exec_state::services::changefeeds::FeedRows;
+use exec_state::services::job_rows::{self, Row};
+use exec_state::session::{SessionShared, read_only};
 use sql::statement::{JobCommand, JobStatement};
 
 use crate::session::Session;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use catalog::Snapshot;
 use datum::{Batch, ColumnType, Datum, Error, Result};
 use exec_operators::PastQuery;
-use exec_state::state::TransitionTable;
+use exec_state::session::TransitionTable;
 use proto::BoxFuture;
 use sql::Parsed;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{Language, RoutineDescriptor};
 use datum::{Batch, Datum, Error, Result, Type};
 use exec_operators::eval_rows;
-use exec_state::state::Invocation;
+use exec_state::session::Invocation;
 use sql::statement::Call;
 use sql_eval::Expr;
 

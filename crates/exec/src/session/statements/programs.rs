@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use datum::{Batch, Error, Result};
 use exec_operators::RowProgram;
-use exec_state::api::Completion;
-use exec_state::hot_rows::ReadLocking;
+use exec_state::basics::api::Completion;
+use exec_state::node::hot_rows::ReadLocking;
 
 use crate::session::Session;
 use crate::session::output::Output;

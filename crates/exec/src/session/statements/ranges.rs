@@ -9,10 +9,12 @@ use base::{Key, Span};
 use catalog::{Place, ShardGroup};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result, Type};
-use exec_state::api::{Field, Severity};
-use exec_state::error::from_kv;
-use exec_state::job_rows::int8;
-use exec_state::table_key::pretty;
+use exec_state::basics::api::{Field, Severity};
+use exec_state::basics::error::from_kv;
+use exec_state::basics::table_key::pretty;
+use exec_state::basics::time::to_postgres;
+use exec_state::node::regions;
+use exec_state::services::job_rows::int8;
 use proto::{RangeLoad, RangeStatus};
 use sql::Statement;
 use sql::statement::RangesOf;
@@ -57,7 +59,7 @@ pub(in crate::session) fn fields(statement: &Statement) -> Vec<Field> {
     let columns = match statement {
         Statement::SplitAt { .. } | Statement::Unsplit { .. } => &SPLIT_COLUMNS[..],
         Statement::ShowZone(_) => &ZONE_COLUMNS,
-        Statement::ShowRegions(shown) => exec_state::regions::columns(shown),
+        Statement::ShowRegions(shown) => regions::columns(shown),
         Statement::ShowRangeLog => &LOG_COLUMNS,
         Statement::ShowRanges { details: true, .. } => &RANGE_COLUMNS,
         _ => &RANGE_COLUMNS[..PLAIN_RANGE_COLUMNS],
@@ -182,7 +184,7 @@ impl Session {
                 None => event.change,
             };
             rows.push([
-                Datum::TimestampTz(exec_state::time::to_postgres(event.at)),
+                Datum::TimestampTz(to_postgres(event.at)),
                 int8(event.node.0),
                 int8(event.range.0),
                 Datum::text(change),

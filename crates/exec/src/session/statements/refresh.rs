@@ -10,9 +10,10 @@ use catalog::{RelationKind, SessionCatalog};
 use datum::volatility::Volatility;
 use datum::{Datum, Error, Result};
 use exec_operators::PastQuery;
-use exec_state::error::from_txn;
-use exec_state::hot_rows::ReadLocking;
-use exec_state::state::{FixedRole, StatementSession};
+use exec_state::basics::error::from_txn;
+use exec_state::node::hot_rows::ReadLocking;
+use exec_state::session::FixedRole;
+use exec_state::transaction::StatementSession;
 use sql::statement::Refresh;
 use sql::{Statement, Uses};
 

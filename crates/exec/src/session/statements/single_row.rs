@@ -6,11 +6,12 @@ use std::sync::Arc;
 use base::{Key, Span};
 use datum::error::sqlstate;
 use datum::{Batch, Error, Result};
-use exec_state::api::Completion;
-use exec_state::counters::{RowChange, ScanTarget};
-use exec_state::error::from_commit;
-use exec_state::state::Tx;
-use exec_state::table_locks::WeakLocks;
+use exec_state::basics::api::Completion;
+use exec_state::basics::error::from_commit;
+use exec_state::node::stored_catalog;
+use exec_state::session::counters::{RowChange, ScanTarget};
+use exec_state::transaction::Tx;
+use exec_state::transaction::table_locks::WeakLocks;
 use sql::StatementKind;
 use sql::plan::PlanKind;
 use sql_eval::RowUpdate;
@@ -55,8 +56,7 @@ impl Session {
         let mut state = self.statement_state(portal.values().clone())?;
         let mut cx = self.cx(&mut state)?;
         let Some((key, update)) = program.for_leaseholder(&mut cx).await? else { return Ok(None) };
-        let descriptors =
-            query.depends_on.iter().map(|(table, _)| exec_state::stored_catalog::read_span(*table));
+        let descriptors = query.depends_on.iter().map(|(table, _)| stored_catalog::read_span(*table));
         let written = bound.weak_locks.get().into_iter().flat_map(WeakLocks::barriers);
         let reads = descriptors.chain(written).collect();
         Ok(Some(SingleRow { bound, key, update: Arc::new(update), reads }))

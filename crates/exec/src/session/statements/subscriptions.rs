@@ -2,7 +2,7 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::subscriptions::Caller;
+use exec_state::services::subscriptions::Caller;
 use sql::statement::SubscriptionChange;
 
 use crate::session::Session;

@@ -6,8 +6,11 @@ use std::sync::Arc;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
 use exec_operators::TxHandle;
-use exec_state::api::{Completion, Severity};
-use exec_state::state::{deferred, read_only};
+use exec_state::basics::api::{Completion, Severity};
+use exec_state::session::isolation::SETTING;
+use exec_state::session::settings::{self, ISOLATION_LEVELS};
+use exec_state::session::{read_only, setting_rights};
+use exec_state::transaction::deferred;
 use proto::BoxFuture;
 use sql::statement::{CopyWhat, Discard, ExplainFormat};
 use sql::{Statement, StatementKind};
@@ -377,18 +380,18 @@ impl Session {
         if name.eq_ignore_ascii_case(read_only::SETTING) {
             return self.set_mode(text.as_deref());
         }
-        if name.eq_ignore_ascii_case(exec_state::state::isolation::SETTING)
+        if name.eq_ignore_ascii_case(SETTING)
             && self.shared.default_isolation().is_some()
-            && let Some(level) = text.as_deref().and_then(exec_state::settings::isolation_level)
+            && let Some(level) = text.as_deref().and_then(settings::isolation_level)
         {
             return self.request_isolation(level);
         }
-        if self.tx.is_none() && exec_state::state::identity::depends_on_catalog(name) {
+        if self.tx.is_none() && setting_rights::depends_on_catalog(name) {
             // SET begins no transaction, so the node's catalog may be old.
             self.node.catalog_for_privileges().await?;
         }
         self.statement_session().set(name, text.as_deref(), local)?;
-        if name.eq_ignore_ascii_case(exec_state::settings::ISOLATION_LEVELS)
+        if name.eq_ignore_ascii_case(ISOLATION_LEVELS)
             || name.eq_ignore_ascii_case(catalog::Compatibility::SETTING)
         {
             self.choose_isolation();
@@ -405,7 +408,7 @@ impl Session {
                 Some(level) => Ok(level.name().to_owned()),
                 None => self.show("default_transaction_isolation"),
             },
-            name => self.shared.shown_settings().get(name).ok_or_else(|| exec_state::settings::unknown(name)),
+            name => self.shared.shown_settings().get(name).ok_or_else(|| settings::unknown(name)),
         }
     }
 

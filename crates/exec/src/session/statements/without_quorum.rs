@@ -10,8 +10,8 @@ use std::time::Duration;
 use catalog::keys;
 use datum::Result;
 use datum::error::sqlstate;
-use exec_state::error::from_txn;
-use exec_state::state::Tx;
+use exec_state::basics::error::from_txn;
+use exec_state::transaction::Tx;
 use proto::BoxFuture;
 
 use crate::session::portal::Prepared;

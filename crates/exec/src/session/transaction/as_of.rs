@@ -11,10 +11,11 @@ use base::{Span, Timestamp};
 use catalog::keys;
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings, Result, Type};
-use exec_state::error::from_txn;
-use exec_state::state::tokens::{before_token, is_in_future, wait_for_token};
-use exec_state::state::{ReadsAt, Tx};
-use exec_state::time::{from_decimal, from_postgres, to_postgres};
+use exec_state::basics::error::from_txn;
+use exec_state::basics::time::{from_decimal, from_postgres, to_postgres};
+use exec_state::node::dropped_data;
+use exec_state::node::tokens::{before_token, is_in_future, wait_for_token};
+use exec_state::transaction::{ReadsAt, Tx};
 use sql::plan::Query;
 use sql::statement::TransactionModes;
 use sql::{SystemTime, TimeBound};
@@ -304,10 +305,7 @@ impl Session {
             });
             if !kept {
                 // A protection keeps them too (J4), as for the snapshot of a slot. If it came too late, T8 refuses the read.
-                if exec_state::dropped_data::protected(&self.node)
-                    .await?
-                    .is_some_and(|oldest| oldest <= read_ts)
-                {
+                if dropped_data::protected(&self.node).await?.is_some_and(|oldest| oldest <= read_ts) {
                     return Ok(());
                 }
                 return Err(Error::new(sqlstate::SNAPSHOT_TOO_OLD, "snapshot too old").detail(format!(

@@ -5,8 +5,8 @@ use std::time::Duration;
 use catalog::{Recording, Reliance};
 use datum::Result;
 use exec_operators::scan::LOCK_WAIT_MAX;
-use exec_state::state::{ReadsAt, Tx};
-use exec_state::stored_catalog::VERSION_WAIT_MAX;
+use exec_state::node::stored_catalog::VERSION_WAIT_MAX;
+use exec_state::transaction::{ReadsAt, Tx};
 use proto::BoxFuture;
 use sql::{Statement, StatementKind};
 

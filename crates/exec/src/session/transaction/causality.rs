@@ -15,10 +15,10 @@ use std::sync::atomic::Ordering;
 use base::Timestamp;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::Severity;
-use exec_state::planted::{self, Bug};
-use exec_state::settings::LAST_COMMIT;
-use exec_state::state::tokens::{before_token, wait_for_token};
+use exec_state::basics::api::Severity;
+use exec_state::basics::planted::{self, Bug};
+use exec_state::node::tokens::{before_token, wait_for_token};
+use exec_state::session::settings::LAST_COMMIT;
 
 use crate::session::Session;
 

@@ -3,8 +3,9 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::api::{Completion, Severity};
-use exec_state::state::{Tx, read_only};
+use exec_state::basics::api::{Completion, Severity};
+use exec_state::session::read_only;
+use exec_state::transaction::Tx;
 use sql::statement::TransactionModes;
 use sql::{Statement, StatementKind};
 

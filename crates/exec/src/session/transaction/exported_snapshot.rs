@@ -7,9 +7,9 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::state::Tx;
-use exec_state::state::tokens::is_in_future;
-use exec_state::time::parse_snapshot_identifier;
+use exec_state::basics::time::parse_snapshot_identifier;
+use exec_state::node::tokens::is_in_future;
+use exec_state::transaction::Tx;
 
 use crate::session::Session;
 

@@ -2,9 +2,9 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::conflict::RETRY_HINT;
-use exec_state::error::from_txn;
-use exec_state::state::isolation::{expected_rules, too_late};
+use exec_state::basics::conflict::RETRY_HINT;
+use exec_state::basics::error::from_txn;
+use exec_state::session::isolation::{expected_rules, too_late};
 use sql::StatementKind;
 use sql::statement::IsolationLevel;
 

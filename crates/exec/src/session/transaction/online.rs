@@ -8,11 +8,11 @@ use datum::{Datum, Error, Result};
 use exec_builds::{Adoption, Partner, StatementBuild, give_up};
 use exec_ddl::{OnlineIf, also_scanned, is_repeatable, moves_sequence, online_if};
 use exec_state::node::Node;
-use exec_state::state::Undo;
-use exec_state::state::builds::records::Origin;
-use exec_state::state::builds::{Build, Draft, OwnedJob};
-use exec_state::statement_stats::TEXT_BYTES_MAX;
-use exec_state::table_locks::Mode;
+use exec_state::node::statement_stats::TEXT_BYTES_MAX;
+use exec_state::session::builds::records::Origin;
+use exec_state::session::builds::{Build, Draft, OwnedJob};
+use exec_state::transaction::Undo;
+use exec_state::transaction::table_locks::Mode;
 use parking_lot::Mutex;
 use sql::Statement;
 

@@ -10,10 +10,10 @@ use base::map::HashMap;
 use base::memory::Reservation;
 use datum::{Batch, Result};
 use exec_operators::{Cx, Running, batch_bytes};
-use exec_state::counters::SavedChanges;
-use exec_state::error::out_of_memory;
-use exec_state::remedies;
-use exec_state::state::{EffectsMark, Undo};
+use exec_state::basics::error::out_of_memory;
+use exec_state::node::remedies;
+use exec_state::session::counters::SavedChanges;
+use exec_state::transaction::{EffectsMark, Undo};
 
 use crate::session::portal::{Portal, Progress};
 

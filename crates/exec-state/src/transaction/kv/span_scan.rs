@@ -1,0 +1,45 @@
+//! [`SpanScan`]: a scan of several spans, one after the other, such as those of a table in its shards.
+
+use base::Span;
+use datum::Result;
+use proto::ScanRows;
+use txn::{ScanOptions, ScanStream};
+
+use crate::transaction::Tx;
+
+/// A scan of several spans. The limits of its options hold for each span.
+pub struct SpanScan {
+    spans: Vec<Span>,
+    options: ScanOptions,
+    /// The position of the span that `stream` reads.
+    at: usize,
+    stream: Option<ScanStream>,
+    /// The spans that have ended since one needed a second page.
+    small_spans: usize,
+}
+
+impl SpanScan {
+    pub async fn next_page(&mut self, tx: &mut Tx) -> Result<Option<ScanRows>> {
+        while let Some(stream) = &mut self.stream {
+            if let Some(page) = tx.next_page(stream).await? {
+                if stream.remaining().is_some() {
+                    self.small_spans = 0;
+                }
+                return Ok(Some(page));
+            }
+            self.at += 1;
+            tx.txn.read_spans_ahead(&self.spans[self.at..], self.small_spans, &self.options).await;
+            self.small_spans += 1;
+            self.stream = self.spans.get(self.at).map(|span| tx.scan(span.clone(), self.options.clone()));
+        }
+        Ok(None)
+    }
+}
+
+impl Tx {
+    /// Begins a scan of these spans.
+    pub fn scan_spans(&mut self, spans: Vec<Span>, options: ScanOptions) -> SpanScan {
+        let stream = spans.first().map(|span| self.scan(span.clone(), options.clone()));
+        SpanScan { spans, options, at: 0, stream, small_spans: 1 }
+    }
+}
