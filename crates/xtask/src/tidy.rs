@@ -1,6 +1,6 @@
 //! `cargo xtask tidy`: the rules for the structure, checked with `cargo metadata` and the sources.
 //!
-//! 1. Dependencies point to lower layers only.
+//! 1. Dependencies point to lower layers only, and paths within `exec-state` to lower parts.
 //! 2. No crate of the SQL layer depends on a crate of the KV layer, except `range` in tests.
 //! 3. Each third-party crate that matters has one home.
 //! 4. No `common`, `util`, `core`, `testutil` crates.
@@ -88,6 +88,9 @@ const LAYERS: &[(&str, u32)] = &[
     ("xtask", 99),
     ("fuzz", 99),
 ];
+
+/// The parts of `exec-state`, the lowest first. Each is a folder.
+const STATE_PARTS: [&str; 6] = ["basics", "session", "services", "node", "observation", "transaction"];
 
 /// Crates that link RocksDB.
 pub const ROCKS: &[&str] = &["storage-rocks", "holdfast"];
@@ -225,6 +228,41 @@ fn judge(name: &str, layer: u32, other: &str, other_layer: Option<u32>, dev: boo
     broken
 }
 
+/// The paths in a source of `exec-state` that leave its part upwards. Comments may link to any part.
+fn upward_paths(path: &Path, text: &str) -> Vec<String> {
+    let Ok(inner) = path.strip_prefix("crates/exec-state/src") else { return Vec::new() };
+    let shown = path.display();
+    let Some(level) = STATE_PARTS.iter().position(|part| inner.starts_with(part)) else {
+        // A path through an import of the root would hide its part.
+        let is_root = inner == Path::new("lib.rs") && !text.lines().any(|line| line.starts_with("pub use "));
+        return if is_root { Vec::new() } else { vec![format!("{shown}: each item belongs to a part")] };
+    };
+    let code: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    let paths = ["crate::", "super::"].into_iter().flat_map(|root| code.split(root).skip(1));
+    let named: Vec<&str> = paths.flat_map(first_segments).collect();
+    let higher = STATE_PARTS[level + 1..].iter().filter(|part| named.contains(part));
+    higher
+        .map(|part| format!("{shown}: the part `{}` names the higher part `{part}`", STATE_PARTS[level]))
+        .collect()
+}
+
+/// The first segment of the path with which a text begins, or that of each path in a group such as `{a::{b, c}, d}`.
+fn first_segments(text: &str) -> Vec<&str> {
+    let mut starts = vec![0];
+    let mut depth = 0;
+    for (at, letter) in text.char_indices() {
+        depth += i32::from(letter == '{') - i32::from(letter == '}');
+        if depth <= 0 {
+            break;
+        }
+        if depth == 1 && matches!(letter, '{' | ',') {
+            starts.push(at + 1);
+        }
+    }
+    let ends_name = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
+    starts.into_iter().filter_map(|at| text[at..].trim_start().split(ends_name).next()).collect()
+}
+
 /// Words that may not stand in sources, each split so that this file does not contain it.
 const FORBIDDEN: &[(&str, &str, &str)] = &[
     ("todo", "!(", "unfinished work does not land"),
@@ -249,6 +287,7 @@ fn sources(broken: &mut Vec<String>) -> Result<()> {
         if golden::stray(path.strip_prefix(root()).unwrap_or(&path), &text) {
             broken.push(format!("{shown}: golden files run in the crate's `tests/golden.rs`"));
         }
+        broken.extend(upward_paths(path.strip_prefix(root()).unwrap_or(&path), &text));
         broken.extend(compile_time::unboxed_futures(path.strip_prefix(root()).unwrap_or(&path), &text));
         broken.extend(compile_time::disabled_tests(path.strip_prefix(root()).unwrap_or(&path), &text));
         if text.lines().any(ignores_shards) {
@@ -335,7 +374,36 @@ fn lock_file(broken: &mut Vec<String>) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::{judge, sleeps_in_real_time};
+    use std::path::Path;
+
+    use super::{judge, sleeps_in_real_time, upward_paths};
+
+    #[test]
+    fn a_path_to_a_higher_part_is_found() {
+        let check =
+            |file: &str, text: &str| upward_paths(&Path::new("crates/exec-state/src").join(file), text);
+        assert_eq!(
+            check("session/a.rs", "use crate::node::Node;"),
+            ["crates/exec-state/src/session/a.rs: the part `session` names the higher part `node`"]
+        );
+        assert_eq!(check("node/a/b.rs", "fn f(tx: &crate::transaction::Tx) {}").len(), 1, "in a signature");
+        assert_eq!(check("node/mod.rs", "use super::observation::locks;").len(), 1, "through the root");
+        assert_eq!(
+            check("session/a.rs", "use crate::{\n    basics::{a, b},\n    node,\n};").len(),
+            1,
+            "in a group"
+        );
+        assert_eq!(
+            check("session/a.rs", "use crate::{basics::{a, node}, session};").len(),
+            0,
+            "deeper in one"
+        );
+        assert_eq!(check("node/a.rs", "use crate::session::A;\nuse crate::node::B;").len(), 0, "downwards");
+        assert_eq!(check("node/a.rs", "/// See [`crate::transaction`].").len(), 0, "in a comment");
+        assert_eq!(check("a.rs", "").len(), 1, "outside of the parts");
+        assert_eq!(check("lib.rs", "pub mod node;").len(), 0, "the root lists the parts");
+        assert_eq!(check("lib.rs", "pub use node::Node;").len(), 1, "and nothing else");
+    }
 
     #[test]
     fn sleeping_tests_are_found() {
