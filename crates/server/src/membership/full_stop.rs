@@ -34,6 +34,8 @@ use crate::planted::{self, Bug};
 /// Why a node that waits refuses the calls of operators and of new nodes.
 pub(super) const WAITING: &str = "the node waits until all members have the new binary";
 
+const OLD_BINARY: &str = "it runs an old binary";
+
 /// Interval between two rounds of questions.
 const ROUND: Duration = Duration::from_millis(300);
 /// The log repeats this often what the node waits for. It reports each change at once.
@@ -106,12 +108,16 @@ impl FullStop {
             if answered.values().any(|there| there.active >= Version::OLDEST) {
                 return Versions::at(Version::OLDEST);
             }
-            let obstacle = |entry: &NodeEntry| match answered.get(&entry.node) {
-                Some(there) => self.obstacle(*there),
-                // A founder that has never started stays listed forever, but has no data.
-                None if entry.process == ProcessId(0) && begun.elapsed() > config.dead_after => None,
-                None if planted::on(Bug::FullStopSkipsSilentNode) => None,
-                None => Some(failures.get(&entry.addr).map_or("it does not answer there", String::as_str)),
+            let skips_founders = begun.elapsed() > config.dead_after && self.have_most_started(&members);
+            let obstacle = |entry: &NodeEntry| {
+                let why = failures.get(&entry.addr).map_or("it does not answer there", String::as_str);
+                match answered.get(&entry.node) {
+                    Some(there) => self.obstacle(*there),
+                    // A founder that has never started stays listed forever, but has no data.
+                    None if skips_founders && entry.process == ProcessId(0) && why != OLD_BINARY => None,
+                    None if planted::on(Bug::FullStopSkipsSilentNode) => None,
+                    None => Some(why),
+                }
             };
             let awaited: Vec<String> = members
                 .values()
@@ -131,6 +137,12 @@ impl FullStop {
         }
     }
 
+    /// Whether a majority of the founders is known to have started. If not, the others may have served without this node.
+    fn have_most_started(&self, members: &BTreeMap<NodeId, NodeEntry>) -> bool {
+        let unseen = members.values().filter(|entry| entry.process == ProcessId(0)).count();
+        2 * unseen < self.identity.founders as usize
+    }
+
     fn has_minimum(&self) -> bool {
         self.versions.minimum >= Version::OLDEST
     }
@@ -147,7 +159,7 @@ impl FullStop {
             None
         } else if there.newest <= Version::OLDEST {
             // That binary runs at the old cluster version, so it may be serving.
-            Some("it runs an old binary")
+            Some(OLD_BINARY)
         } else {
             self.has_minimum().then_some("it has the new binary, and still waits itself")
         }
@@ -170,7 +182,7 @@ impl FullStop {
             match admin::ask(env, addr, question, admin::within_round_trips(3)).await {
                 Ok(Answer::Refused(why)) => return Err(why),
                 Ok(answer) => answers.push(answer),
-                Err(AdminError::TooOld { .. }) => return Err("it runs an old binary".to_owned()),
+                Err(AdminError::TooOld { .. }) => return Err(OLD_BINARY.to_owned()),
                 Err(AdminError::Silent(error)) => return Err(format!("it does not answer ({})", error.why)),
                 Err(error @ AdminError::Malformed { .. }) => return Err(error.to_string()),
             }
@@ -212,6 +224,17 @@ mod tests {
             versions,
             nodes: Vec::new(),
         }
+    }
+
+    #[test]
+    fn fs1_a_founder_that_has_seen_no_quorum_skips_nobody() {
+        let skips = |runs: [u64; 2]| {
+            let entry = |(node, run)| {
+                (NodeId(node), NodeEntry { node: NodeId(node), addr: String::new(), process: ProcessId(run) })
+            };
+            node(Versions::at(OLD)).have_most_started(&(2..).zip(runs).map(entry).collect())
+        };
+        assert_eq!([[0, 0], [5, 0], [5, 5]].map(skips), [false, true, true]);
     }
 
     #[test]
