@@ -110,6 +110,19 @@ async fn rl6_writes_wait_for_their_rate_and_reads_do_not() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn rl6_a_write_after_a_row_lock_does_not_wait_for_its_rate() {
+    for clause in ["FOR UPDATE", "FOR UPDATE SKIP LOCKED", "LIMIT 1 FOR UPDATE SKIP LOCKED"] {
+        let world = World::new().await;
+        let (_root, mut app) = limited(&world, "ALTER ROLE app SET write_rate_limit = '3kB'").await;
+        app.rows(&insert(1)).await;
+        app.rows("SET statement_timeout = '1s'").await;
+        app.rows("BEGIN").await;
+        assert!(!app.rows(&format!("SELECT k FROM t {clause}")).await.is_empty());
+        assert_eq!(app.code("UPDATE t SET v = 'y' WHERE k = 101").await, OK, "{clause}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn rl6_open_transactions_do_not_commit_at_once() {
     let world = World::new().await;
     let (_root, mut first) = limited(&world, "ALTER ROLE app SET write_rate_limit = '3kB'").await;

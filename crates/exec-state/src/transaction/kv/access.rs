@@ -48,6 +48,7 @@ impl Tx {
         as_of: Timestamp,
         wanted: usize,
     ) -> impl Future<Output = txn::Result<Vec<bool>>> {
+        self.keep_locks();
         self.txn.lock_unchanged(keys, strength, as_of, wanted)
     }
 

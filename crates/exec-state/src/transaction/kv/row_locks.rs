@@ -210,7 +210,8 @@ impl Tx {
         self.row_locks.only_keys_at = Some(self.writes.count);
     }
 
-    /// Before NOWAIT and SKIP LOCKED: waits until the session's previous transaction has released its locks.
+    /// Before NOWAIT: waits until the session's previous transaction has released its locks. [`Tx::lock_unchanged`]
+    /// does not, because each job of a queue would then wait for the cleanup of the previous one.
     pub(super) async fn wait_for_last_txn(&mut self, lock: LockOptions) {
         if !matches!(lock.wait, LockWait::Wait(_))
             && let Some(last) = self.row_locks.last_txn.take()
