@@ -177,8 +177,8 @@ def test_only_root_and_nodes_may_call(cluster, connect, tmp_path):
 
 
 @pytest.mark.parametrize("service", [ADMIN, "holdfast.rpc.Node"])
-def test_the_command_line_needs_either_the_api_or_ask(cluster, connect, service):
-    """The commands go through a proxy for one service. With `holdfast.rpc.Node`, it looks like a node of 0.3.0."""
+def test_the_command_line_needs_only_the_api(cluster, connect, service):
+    """The commands go through a proxy for one service. With `holdfast.rpc.Node`, it looks like a node of 0.3.0, which is refused."""
     (node,) = cluster()
     api = Api(connect(node))
     eventually(api.accepts_changes)
@@ -203,10 +203,14 @@ def test_the_command_line_needs_either_the_api_or_ask(cluster, connect, service)
                 ("node drain", f"{addr} is draining"),
             ]:
                 status, said = holdfast(*command.split(), "--rpc-addr", addr)
-                assert status == 0 and expected in said, (command, said)
+                if service == ADMIN:
+                    assert status == 0 and expected in said, (command, said)
+                else:
+                    assert status != 0 and "runs an older release" in said, (command, said)
         finally:
             proxy.stop(None).wait()
-    assert node.await_exit() == 0
+    if service == ADMIN:
+        assert node.await_exit() == 0
 
 
 @pytest.mark.long
