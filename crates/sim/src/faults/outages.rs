@@ -108,10 +108,11 @@ const OUTAGES: &[Outage] = &[
     // One of the other nodes is down for the first 6 s.
     // The first round begins up to 6 s before the cut, while one of the nodes that must serve is still down.
     // After the cut, some ranges have no quorum without the slow disk. Four nodes queue for the same rows, each commit
-    // has up to three log entries, and each entry waits for up to two syncs of 1.5 s.
+    // has up to three log entries, and each entry waits for up to two syncs of 1.5 s. The last node of that queue then
+    // writes two single rows, each with one entry.
     // Readiness fits into a round: a node starts after 6 s, looks for the victim for 5 s, and waits 30 s for its ranges (R2).
     outage("understudy", |dice| again::draw(understudy::draw, Then::Stay, dice), Wavers)
-        .within(6 + 4 * 3 * 3)
+        .within(6 + (4 * 3 + 2) * 3)
         .slow_quorum(),
     outage("lone-learner", lone_learner::draw, Wavers),
     outage("region-cut", lost_region::draw_cut, Returns),
