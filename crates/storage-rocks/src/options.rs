@@ -140,8 +140,10 @@ impl Options {
         options.create_if_missing(create);
         options.create_missing_column_families(create);
         options.set_paranoid_checks(true);
-        // Only one compaction at a time can take the files of level 0, so threads share it.
-        options.set_max_subcompactions(u32::from(compactions / 2).clamp(1, 4));
+        // Threads must not share a compaction. RocksDB would divide it at a shortened key of an index, which may lie
+        // between two versions of a user key and lack their prefix. Within a range deletion that key becomes the bound
+        // of a file, and a point cursor then misses the versions behind it.
+        options.set_max_subcompactions(1);
         options.set_max_open_files(match durability {
             Durability::Flush => self.max_open_files,
             Durability::Log => 64,

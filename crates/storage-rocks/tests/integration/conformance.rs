@@ -3,8 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use base::env::Rng;
+use base::{Span, Timestamp, TxnId};
 use storage::conformance::{self, Harness};
-use storage::{Engine, Space};
+use storage::keys::{mvcc_span, version_key};
+use storage::mvcc::write::put_version;
+use storage::{CursorOptions, Engine, Space, WriteBatch};
 use storage_rocks::{Options, RocksEngines, open};
 use tempfile::TempDir;
 
@@ -80,6 +84,33 @@ impl Harness for Rocks {
 #[test]
 fn data_conforms() {
     conformance::run(&mut Rocks::new(Space::Mvcc), 0..8);
+}
+
+/// Rows are written into a span that was deleted, as after a snapshot. No file may end within the timestamp of a key.
+#[test]
+fn point_cursors_find_the_versions_above_a_compacted_range_deletion() {
+    let dir = TempDir::new().unwrap();
+    let data = open(dir.path(), &Options { compaction_threads: 8, ..small() }).unwrap().data;
+    // Without an older snapshot the compaction would drop the deletion.
+    let _older = data.snapshot().unwrap();
+    let versions = || (1..=40u8).flat_map(|row| (1..=50u64).map(move |number| ([row; 20], 1_000 * number)));
+    let (rng, mut value) = (Rng::new(1), [0u8; 1_024]);
+    let (start, end) = mvcc_span(&Span::all());
+    let mut batch = WriteBatch::new();
+    batch.delete_range(Space::Mvcc, &start, &end);
+    for (key, wall) in versions() {
+        rng.fill(&mut value);
+        put_version(&mut batch, &key, Timestamp::new(wall, 0), TxnId(1), Some(&value[..]));
+    }
+    data.write_synced(&batch).unwrap();
+    data.compact(Space::Mvcc).unwrap();
+
+    let mut cursor = data.snapshot().unwrap().cursor(Space::Mvcc, CursorOptions::point()).unwrap();
+    for (key, wall) in versions() {
+        let just_below_newer = version_key(&key, Timestamp::new(wall + 999, 0));
+        assert!(cursor.seek(&just_below_newer).unwrap(), "row {} lacks its version at {wall}", key[0]);
+        assert_eq!(cursor.key(), version_key(&key, Timestamp::new(wall, 0)));
+    }
 }
 
 #[test]
