@@ -422,7 +422,7 @@ impl Core {
             return Ok(Step::Detour(detour));
         }
         let facts = eval.facts;
-        let hidden = eval.hidden;
+        let hidden = std::mem::take(&mut eval.hidden);
         let mut effect = eval.into_effect();
         match answer {
             Ok(response) if !effect.writes.is_empty() || effect.split.is_some() || effect.load.is_some() => {

@@ -1,4 +1,4 @@
-//! [`GarbageTracker`]: what a leaseholder knows about the garbage of its range, so that passes go where garbage is.
+//! [`GarbageTracker`]: what a leaseholder knows about the garbage of its Raft group, so that passes go where garbage is.
 //!
 //! Evaluation finds the version that a write hides anyway, and a pass counts what it leaves. The estimate is only a hint.
 //! It is stored with some writes, so a new leaseholder lacks its last part. The time of the last pass is exact, and so
@@ -6,16 +6,23 @@
 //!
 //! The record also says how far an unfinished pass has come. The next one begins there, so that garbage goes even if
 //! no leaseholder lasts for a whole pass.
+//!
+//! The record is one for the whole group. Which of its ranges have the garbage is known only in memory (`estimates`).
+
+mod estimates;
 
 use std::sync::Arc;
 
 use base::encoding::{put_u64, take_u64};
 use base::{GroupId, Key, Span, Timestamp};
 use proto::RangeDescriptor;
+use smallvec::SmallVec;
 use storage::keys::{RangeState, Suffix, range_state_key, split_mvcc};
 use storage::mvcc::{Garbage, decode_version};
 use storage::{Op, Reader, Space, WriteBatch};
 
+use self::estimates::RangeEstimates;
+pub use self::estimates::RangeGarbage;
 use crate::in_flight::Footprint;
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
@@ -27,22 +34,39 @@ base::threshold! {
     STORE_BYTES: u64 = 64 << 10, Bytes "gc.stored_estimate_bytes", drawn 64..=(4 << 10);
 }
 
-/// What decides whether a range gets a pass of garbage collection.
+/// What decides which ranges of a Raft group get a pass of garbage collection.
 #[derive(Clone, Debug)]
 pub struct GarbageStatus {
-    /// The range.
+    /// The group.
     pub descriptor: Arc<RangeDescriptor>,
     /// Its garbage, as far as it is known.
     pub estimate: Garbage,
-    /// No write before this has left garbage. `ZERO` if nothing is known, and `MAX` if the range has none.
+    /// No write before this has left garbage. `ZERO` if nothing is known, and `MAX` if the group has none.
     pub unswept_since: Timestamp,
+    /// Its ranges, beginning where the last pass has stopped. Passes in this order reach each of them, even if no
+    /// leaseholder lasts for all.
+    pub ranges: Vec<RangeGarbage>,
+}
+
+/// The garbage that one command leaves, by the index of its range.
+#[derive(Default)]
+pub(crate) struct NewGarbage(SmallVec<(usize, Garbage), 4>);
+
+impl NewGarbage {
+    fn add(&mut self, index: usize, garbage: Garbage) {
+        match self.0.last_mut() {
+            Some((last, sum)) if *last == index => sum.join(garbage),
+            _ => self.0.push((index, garbage)),
+        }
+    }
 }
 
 /// The stored form. The default stands for a range without one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GarbageRecord {
     estimate: Garbage,
-    /// The threshold of the last complete pass, or a time at which the range was empty.
+    /// No write before this has left garbage: the threshold of the last complete pass, the first write since then to a
+    /// range that this pass has left out, or a time at which the group was empty.
     swept: Timestamp,
     /// The key that an unfinished pass has reached. Since cluster version 8.
     position: Key,
@@ -83,13 +107,9 @@ impl GarbageRecord {
 /// The garbage of one incarnation.
 pub(crate) struct GarbageTracker {
     record: GarbageRecord,
-    /// See [`GarbageStatus::unswept_since`].
-    unswept_since: Timestamp,
+    ranges: RangeEstimates,
     /// The size of the estimate when it was last stored. `None`: the next write stores it.
     stored_bytes: Option<u64>,
-    /// The garbage since the last pass has begun, and the time of the first write since then. That pass may miss them.
-    recent: Garbage,
-    recent_since: Timestamp,
 }
 
 impl GarbageTracker {
@@ -106,73 +126,99 @@ impl GarbageTracker {
             record.swept = now;
         }
         let forgets = planted::on(Bug::LeaseholderForgetsGarbage);
-        Ok(GarbageTracker {
-            // GC2: earlier leaseholders may have written at any time since the last pass.
-            unswept_since: if forgets { Timestamp::MAX } else { record.swept },
-            record,
-            stored_bytes,
-            recent: Garbage::default(),
-            recent_since: Timestamp::MAX,
-        })
+        // GC2: earlier leaseholders may have written to any range, at any time since the last pass.
+        let unswept_since = if forgets { Timestamp::MAX } else { record.swept };
+        let ranges = RangeEstimates::new(range, record.estimate, unswept_since);
+        Ok(GarbageTracker { record, ranges, stored_bytes })
     }
 
-    pub(crate) fn status(&self, descriptor: Arc<RangeDescriptor>) -> GarbageStatus {
-        GarbageStatus { descriptor, estimate: self.record.estimate, unswept_since: self.unswept_since }
+    pub(crate) fn status(&mut self, descriptor: Arc<RangeDescriptor>) -> GarbageStatus {
+        self.ranges.follow(&descriptor);
+        let ranges = self.ranges.round_from(&self.record.position);
+        let estimate = self.ranges.total(|span| descriptor.overlaps(span));
+        let unswept_since = ranges.iter().map(|range| range.unswept_since).min().unwrap_or(Timestamp::ZERO);
+        GarbageStatus { descriptor, estimate, unswept_since, ranges }
     }
 
-    /// The range takes over the keys of another one. It keeps the larger estimate, because both may be copies from
-    /// one split: their sum would double each time that a range leaves its Raft group and joins it again.
-    pub(crate) fn absorb(&mut self, other: GarbageRecord) {
-        let own = self.record.estimate;
-        self.note(other.estimate, other.swept);
-        self.record.estimate.versions = own.versions.max(other.estimate.versions);
-        self.record.estimate.bytes = own.bytes.max(other.estimate.bytes);
-        self.record.swept = self.record.swept.min(other.swept);
+    /// The group `own` takes over the keys of `other`, which has this record.
+    pub(crate) fn absorb(&mut self, own: &RangeDescriptor, other: &RangeDescriptor, record: GarbageRecord) {
+        self.ranges.follow(own);
+        self.ranges.absorb(other, record.estimate, record.swept);
+        self.record.swept = self.record.swept.min(record.swept);
+        self.renew_record();
+    }
+
+    /// A pass removes this many versions from the range with this key. It may never end.
+    pub(crate) fn note_removal(&mut self, key: &Key, versions: u64) {
+        self.ranges.note_removal(key, versions);
+        self.renew_record();
+    }
+
+    /// A pass has read each of these spans, and has counted the versions that are left in it. Returns whether one of them
+    /// is a whole range of the group, so that the record has changed.
+    pub(crate) fn end_pass(
+        &mut self,
+        group: &RangeDescriptor,
+        threshold: Timestamp,
+        read: &[(Span, Garbage)],
+    ) -> bool {
+        self.ranges.follow(group);
+        let mut whole = 0;
+        for (span, left) in read {
+            if self.ranges.end_pass(span, *left) {
+                whole += 1;
+                self.record.position = span.end.clone();
+            }
+        }
+        if whole == 0 {
+            return false;
+        }
+        if whole == group.each_range().count() {
+            self.record.position = Key::default();
+        }
+        // GC2: the next leaseholder does not know which ranges this pass has left out.
+        self.record.swept = threshold.min(self.ranges.unswept_since());
+        self.renew_record();
+        true
+    }
+
+    fn renew_record(&mut self) {
+        self.record.estimate = self.ranges.total(|_| true);
         self.stored_bytes = None;
-    }
-
-    /// A pass removes this many versions. It may never end.
-    pub(crate) fn note_removal(&mut self, versions: u64) {
-        self.record.estimate.remove(versions);
-        self.stored_bytes = None;
-    }
-
-    /// A pass has read the whole range, and has counted the versions that are `left`.
-    pub(crate) fn end_pass(&mut self, threshold: Timestamp, mut left: Garbage) {
-        self.unswept_since =
-            if left.versions > 0 { left.oldest.min(self.recent_since) } else { self.recent_since };
-        left.join(self.recent);
-        let swept = threshold.min(self.recent_since);
-        self.record = GarbageRecord { estimate: left, swept, position: Key::default() };
-        self.stored_bytes = None;
-    }
-
-    fn note(&mut self, garbage: Garbage, written_at: Timestamp) {
-        self.record.estimate.join(garbage);
-        self.recent.join(garbage);
-        self.unswept_since = self.unswept_since.min(written_at);
-        self.recent_since = self.recent_since.min(written_at);
     }
 }
 
 impl Core {
+    /// Counts the version of this key that a command hides.
+    pub(crate) fn count_hidden(&self, garbage: &mut NewGarbage, key: &Key, bytes: u64) {
+        let index = self.garbage.lock().ranges.index_of(key);
+        garbage.add(index, Garbage::one(bytes, Timestamp::ZERO));
+    }
+
     /// Counts the versions that a command hides, and its tombstones. Now and then it adds the record to the writes.
-    pub(crate) fn note_garbage(&self, hidden: Garbage, footprint: &Footprint, writes: &mut WriteBatch) {
+    pub(crate) fn note_garbage(&self, mut new: NewGarbage, footprint: &Footprint, writes: &mut WriteBatch) {
         let now = self.clock.last();
-        let mut garbage = Garbage { oldest: now, newest: now, ..hidden };
+        for (_, hidden) in new.0.iter_mut() {
+            *hidden = Garbage { oldest: now, newest: now, ..*hidden };
+        }
+        let mut written_at = now;
         for op in writes.iter() {
             if let Op::Put { space: Space::Mvcc, key, value } = op
                 && let Ok((_, Suffix::Version(commit_ts))) = split_mvcc(key)
                 && let Ok((_, None)) = decode_version(value)
             {
-                garbage.join(Garbage::one((key.len() + value.len()) as u64, commit_ts));
+                let index = self.garbage.lock().ranges.index_of_version(key);
+                new.add(index, Garbage::one((key.len() + value.len()) as u64, commit_ts));
+                written_at = written_at.min(commit_ts);
             }
         }
         let mut tracker = self.garbage.lock();
-        // GC2 does not rest on the counts: any command with keys may have left garbage.
-        if !footprint.keys.is_empty() || !footprint.spans.is_empty() {
-            tracker.note(garbage, garbage.oldest);
+        for (index, garbage) in new.0.iter() {
+            tracker.ranges.note_garbage(*index, *garbage);
+            tracker.record.estimate.join(*garbage);
         }
+        // GC2 does not rest on the counts: any command with keys may have left garbage.
+        tracker.ranges.note_write(&footprint.keys, &footprint.spans, written_at);
         let bytes = tracker.record.estimate.bytes;
         let has_grown = |stored: u64| bytes.saturating_sub(stored) > stored.min(STORE_BYTES.get());
         if tracker.stored_bytes.is_none_or(has_grown) && !writes.is_empty() {
@@ -181,7 +227,8 @@ impl Core {
         }
     }
 
-    /// Gives the child of a split its record. Either side may have all of the garbage, unless the child is empty.
+    /// Gives the child of a split its record. Either side of a cut may have all of that range's garbage, unless the
+    /// child is empty.
     pub(crate) fn copy_garbage(
         &self,
         reader: &Reader,
@@ -191,18 +238,25 @@ impl Core {
         let mut answers = child.spans().iter().map(|span| reader.is_vacant(span));
         let record = match answers.find(|is_vacant| *is_vacant != Ok(true)).unwrap_or(Ok(true))? {
             true => GarbageRecord { swept: self.clock.last(), ..GarbageRecord::default() },
-            false => self.garbage.lock().record.clone(),
+            false => {
+                let tracker = self.garbage.lock();
+                let estimate = tracker.ranges.total(|span| child.overlaps(span));
+                GarbageRecord { estimate, ..tracker.record.clone() }
+            }
         };
         record.put(writes, child.id);
         Ok(())
     }
 
-    /// A pass is about to take its first snapshot. Returns the key at which it begins.
-    pub(crate) fn begin_gc_pass(&self) -> Key {
+    /// A pass is about to take its first snapshot of these spans of the group. Returns the key at which it begins.
+    pub(crate) fn begin_gc_pass(&self, group: &RangeDescriptor, spans: &[Span]) -> Key {
         let mut tracker = self.garbage.lock();
-        tracker.recent = Garbage::default();
+        tracker.ranges.follow(group);
         // These were counted already, and the snapshots may lack them.
-        tracker.recent_since = if self.in_flight.len() > 0 { self.clock.last() } else { Timestamp::MAX };
+        let since = if self.in_flight.len() > 0 { self.clock.last() } else { Timestamp::MAX };
+        for span in spans {
+            tracker.ranges.begin_pass(span, since);
+        }
         tracker.record.position.clone()
     }
 
@@ -221,16 +275,23 @@ mod tests {
         let at = |wall| Timestamp::new(wall, 0);
         let estimate = Garbage { versions: 10, bytes: 1000, oldest: at(3), newest: at(4) };
         let mut child = GarbageRecord { estimate, swept: at(2), position: Key::default() };
-        let mut parent = GarbageTracker {
-            record: child.clone(),
-            unswept_since: at(2),
-            stored_bytes: None,
-            recent: Garbage::default(),
-            recent_since: Timestamp::MAX,
+        let range = |id, span, generation| RangeDescriptor {
+            id: GroupId(id),
+            span,
+            replicas: Vec::new(),
+            generation,
+            raft_group: None,
         };
+        let mut ranges = RangeEstimates::new(&range(1, Span::all(), 1), Garbage::default(), at(2));
+        ranges.note_garbage(0, estimate);
+        let mut parent = GarbageTracker { record: child.clone(), ranges, stored_bytes: None };
         child.estimate.join(Garbage::one(100, at(5)));
-        parent.absorb(child.clone());
+        let middle = Key::from(b"m".to_vec());
+        let left = range(1, Span::new(Key::MIN, middle.clone()), 2);
+        let right = range(2, Span::new(middle, Key::MAX), 2);
+        parent.absorb(&left, &right, child.clone());
         assert_eq!(parent.record, child);
+        assert_eq!(parent.status(Arc::new(range(1, Span::all(), 3))).estimate, child.estimate);
     }
 
     #[test]

@@ -49,7 +49,7 @@ mod watches;
 pub use changed_keys::Exports;
 pub use closed_ts::read_closed;
 pub use commands::scan::parallel::ScanHelpers;
-pub use garbage::GarbageStatus;
+pub use garbage::{GarbageStatus, RangeGarbage};
 pub use lease_handoff::{HandoffState, HandoffStates};
 pub use leaseholder::{Leaseholder, Parts};
 pub use local::{LocalKv, ManualClock};

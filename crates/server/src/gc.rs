@@ -1,6 +1,7 @@
 //! Garbage collection: chooses the ranges, the thresholds and the times (docs/internals/garbage-collection.md). The range
 //! decides which versions to remove (T8, T9).
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -8,8 +9,9 @@ use base::metrics::{Counter, Gauge, Registry};
 use base::{GroupId, Timestamp};
 use catalog::zone::COLLECTS_GARBAGE;
 use proto::{GcRequest, KvError, Request, Response};
-use range::GarbageStatus;
+use range::{GarbageStatus, RangeGarbage};
 use replica::Store;
+use storage::mvcc::Garbage;
 use tokio::time::Instant;
 
 use crate::peers::Peers;
@@ -59,6 +61,15 @@ enum Reason {
     Garbage,
     /// It may have garbage that has waited for `kv.gc.max_delay` (GC2).
     Age,
+}
+
+/// The ranges of one Raft group that get a pass.
+struct Due {
+    /// The most urgent of their reasons.
+    reason: Reason,
+    group: GroupId,
+    /// One for each range, in the order of [`GarbageStatus::ranges`].
+    requests: Vec<GcRequest>,
 }
 
 /// Collects garbage in the ranges whose leaseholder is here, one after the other.
@@ -111,7 +122,7 @@ impl Collector {
     }
 
     /// The passes that are due, the most urgent first.
-    async fn choose(&mut self) -> Result<Vec<(Reason, GroupId, GcRequest)>, String> {
+    async fn choose(&mut self) -> Result<Vec<Due>, String> {
         let sql = self.zones.sql.clone();
         // J4: a protection that this read misses is younger than the retention, or comes too late anyway.
         let now = sql.coordinator.clock().wait_now().await.map_err(|error| error.to_string())?;
@@ -129,7 +140,7 @@ impl Collector {
                 // A new leaseholder does not begin the pause again, because none may last that long.
                 None => range.unswept_since <= now.sub(ttl + self.pace.pause(ttl)),
             };
-            if has_rested && self.reason(&range, now.sub(ttl)).is_some() {
+            if has_rested && self.due(&range, now.sub(ttl)).is_some() {
                 candidates.push((range, now.sub(ttl)));
             }
         }
@@ -144,15 +155,9 @@ impl Collector {
                 threshold = protected;
             }
             threshold = threshold.min(working.unwrap_or(Timestamp::MAX));
-            if let Some(reason) = self.reason(&range, threshold) {
-                due.push((
-                    reason,
-                    range.descriptor.id,
-                    GcRequest { span: range.descriptor.hull(), threshold },
-                ));
-            }
+            due.extend(self.due(&range, threshold));
         }
-        due.sort_by_key(|(reason, range, _)| (*reason, self.turns.get(range).copied()));
+        due.sort_by_key(|due| (due.reason, self.turns.get(&due.group).copied()));
         Ok(due)
     }
 
@@ -173,15 +178,34 @@ impl Collector {
         ranges
     }
 
-    fn reason(&self, range: &GarbageStatus, threshold: Timestamp) -> Option<Reason> {
-        let share = range.estimate.share_below(threshold);
-        if share > 0.0 {
-            let size = self.store.size(range.descriptor.id).unwrap_or(0);
-            if share * range.estimate.bytes as f64 >= GARBAGE_SHARE * size as f64
-                || share * range.estimate.versions as f64 >= VERSIONS_MAX.get() as f64
-            {
-                return Some(Reason::Garbage);
+    fn due(&self, status: &GarbageStatus, threshold: Timestamp) -> Option<Due> {
+        // Once for all ranges: a busy group asks the engine for each of its spans.
+        let group_size = LazyCell::new(|| self.store.size(status.descriptor.id).unwrap_or(0));
+        let mut reasons = Vec::new();
+        let mut requests = Vec::new();
+        for range in &status.ranges {
+            if let Some(reason) = self.reason(status, range, threshold, || *group_size) {
+                reasons.push(reason);
+                requests.push(GcRequest { span: range.span.clone(), threshold });
             }
+        }
+        Some(Due { reason: reasons.into_iter().min()?, group: status.descriptor.id, requests })
+    }
+
+    fn reason(
+        &self,
+        status: &GarbageStatus,
+        range: &RangeGarbage,
+        threshold: Timestamp,
+        group_size: impl FnOnce() -> u64,
+    ) -> Option<Reason> {
+        let group = status.descriptor.id;
+        let range_size = || self.store.size_of(group, std::slice::from_ref(&range.span)).unwrap_or(0);
+        // Each range of the group may have inherited the same estimate, so that must be worth reading all of them.
+        if is_much(range.estimate(), threshold, group_size)
+            || (status.descriptor.is_grouped() && is_much(range.counted, threshold, range_size))
+        {
+            return Some(Reason::Garbage);
         }
         (range.unswept_since <= threshold.sub(DELAY_MAX.get())).then_some(Reason::Age)
     }
@@ -207,9 +231,9 @@ impl Collector {
             .filter(|_| !planted::on(Bug::GcIgnoresStatements)))
     }
 
-    async fn collect(&mut self, due: Vec<(Reason, GroupId, GcRequest)>) {
+    async fn collect(&mut self, due: Vec<Due>) {
         let mut aged_since: Option<Instant> = None;
-        for (reason, range, request) in due {
+        for Due { reason, group, requests } in due {
             // After an upgrade all ranges are due. The next choice puts those with much garbage before the rest again.
             let has_had_share = reason == Reason::Age
                 && aged_since.get_or_insert_with(Instant::now).elapsed()
@@ -218,29 +242,45 @@ impl Collector {
                 return;
             }
             let began = Instant::now();
-            self.turns.insert(range, began);
-            match self.store.send(range, Request::Gc(request)).await {
+            self.turns.insert(group, began);
+            match self.collect_group(group, requests).await {
+                Ok(()) if reason == Reason::Age => {
+                    let rest = began.elapsed() * REST_FACTOR;
+                    tokio::time::sleep(rest.min(self.pace.pause(self.pace.retention))).await;
+                }
+                // The leaseholder has moved to another node, which collects there, or the range is being merged.
+                Ok(()) | Err(KvError::NotLeader { .. } | KvError::Unavailable { .. }) => {}
+                Err(error) => {
+                    tracing::warn!(range = %group, %error, "garbage collection failed and will be retried");
+                    return;
+                }
+            }
+        }
+    }
+
+    async fn collect_group(&self, group: GroupId, requests: Vec<GcRequest>) -> Result<(), KvError> {
+        for request in requests {
+            match self.store.send(group, Request::Gc(request)).await {
                 Ok(Response::Collected(count)) => {
                     if count > 0 {
                         base::sometimes!("old versions were collected");
                     }
                     self.passes.inc();
                     self.collected.add(count);
-                    if reason == Reason::Age {
-                        let rest = began.elapsed() * REST_FACTOR;
-                        tokio::time::sleep(rest.min(self.pace.pause(self.pace.retention))).await;
-                    }
                 }
-                // The leaseholder has moved to another node, which collects there, or the range is being merged.
-                Ok(_)
-                | Err(
-                    KvError::NotLeader { .. } | KvError::RangeChanged { .. } | KvError::Unavailable { .. },
-                ) => {}
-                Err(error) => {
-                    tracing::warn!(%range, %error, "garbage collection failed and will be retried");
-                    return;
-                }
+                // A range that was cut or has left is still due at the next choice.
+                Ok(_) | Err(KvError::RangeChanged { .. }) => {}
+                Err(error) => return Err(error),
             }
         }
+        Ok(())
     }
+}
+
+/// Whether enough of this garbage can go to pay for reading `size` bytes.
+fn is_much(garbage: Garbage, threshold: Timestamp, size: impl FnOnce() -> u64) -> bool {
+    let share = garbage.share_below(threshold);
+    share > 0.0
+        && (share * garbage.versions as f64 >= VERSIONS_MAX.get() as f64
+            || share * garbage.bytes as f64 >= GARBAGE_SHARE * size() as f64)
 }

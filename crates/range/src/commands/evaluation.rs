@@ -6,10 +6,11 @@ use std::sync::Arc;
 use base::{GroupId, Key, Span, Timestamp, TxnId};
 use proto::wire::replication::Split;
 use proto::{Decision, Intent, KvError, Load, Merge, TxnRef, Validation};
-use storage::mvcc::{Garbage, Head, History, ValidationConflict, write};
+use storage::mvcc::{Head, History, ValidationConflict, write};
 use storage::{Reader, Snapshot, WriteBatch};
 
 use super::invariants::Facts;
+use crate::garbage::NewGarbage;
 use crate::in_flight::Command;
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
@@ -42,7 +43,7 @@ pub(crate) struct Evaluation<'a> {
     /// What the checks of the invariants need to know.
     pub facts: Facts,
     /// The versions that its writes hide, without timestamps.
-    pub hidden: Garbage,
+    pub hidden: NewGarbage,
 }
 
 /// What a validation needs first.
@@ -81,7 +82,7 @@ impl<'a> Evaluation<'a> {
             command,
             promises,
             detour: None,
-            hidden: Garbage::default(),
+            hidden: NewGarbage::default(),
             facts: Facts { thresholds: *core.thresholds.lock(), ..Facts::default() },
         }
     }
@@ -116,9 +117,9 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Counts the newest version of a write key as garbage, if there is one.
-    pub(crate) fn hide(&mut self, version_bytes: Option<u64>) {
+    pub(crate) fn hide(&mut self, key: &Key, version_bytes: Option<u64>) {
         if let Some(bytes) = version_bytes {
-            self.hidden.join(Garbage::one(bytes, Timestamp::ZERO));
+            self.core.count_hidden(&mut self.hidden, key, bytes);
         }
     }
 
@@ -136,7 +137,7 @@ impl<'a> Evaluation<'a> {
     ) -> Result<FirstLook, KvError> {
         let group = self.group();
         let history: History = self.reader.history(key.as_bytes(), start_ts).map_err(|e| e.into_kv(group))?;
-        self.hide(history.newest_bytes);
+        self.hide(key, history.newest_bytes);
         let newest_ts = history.versions.first().map_or(start_ts, |version| version.ts);
         if planted::on(Bug::SkipFirstLook) {
             return Ok(FirstLook::New { newest_ts, intent: history.intent });
@@ -232,7 +233,7 @@ impl<'a> Evaluation<'a> {
                         Some(head) => head,
                         None => self.reader.head(key.as_bytes()).map_err(|e| e.into_kv(group))?,
                     };
-                    self.hide(head.newest_bytes);
+                    self.hide(key, head.newest_bytes);
                     (head.newest.map_or(Timestamp::ZERO, |newest| newest.ts), head.intent)
                 }
             };

@@ -1,4 +1,5 @@
-//! Gc: raises the GC threshold of the range, and removes versions that no read at or above it can see (T8).
+//! Gc: raises the GC threshold of the Raft group, and removes the versions in a span that no read at or above it can
+//! see (T8).
 //!
 //! The caller has already respected protected timestamps.
 
@@ -40,9 +41,10 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
     // Writes that were checked against the old threshold may lie below the new one. Wait until they are applied.
     core.wait_settled(core.in_flight.on_span(&span, threshold)).await?;
     let (mut collected, entries_max) = (0, core.settings.scan_rows_per_turn.max(1) as usize);
-    let mut left = Garbage::default();
-    let first = core.begin_gc_pass();
-    for mut rest in round_from(&first, spans) {
+    let parts: Vec<Span> = group.each_range().filter_map(|range| range.span.intersect(&span)).collect();
+    let mut left = vec![Garbage::default(); parts.len()];
+    let first = core.begin_gc_pass(&group, &parts);
+    for (part, mut rest) in round_from(&first, &parts) {
         let mut counted_above = None;
         while !rest.is_empty() {
             let mut piece = GcPiece { span: rest.clone(), removals: WriteBatch::new() };
@@ -55,7 +57,7 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
                     collect(removals, &snapshot, &rest, counted_above, threshold, bytes_max, entries_max);
                 let found = found.map_err(|e| e.into_kv(core.id))?;
                 versions += found.versions;
-                left.join(found.left);
+                left[part].join(found.left);
                 counted_above = found.counted_above;
                 rest.start = found.resume.unwrap_or_else(|| rest.end.clone());
                 tokio::task::yield_now().await;
@@ -63,25 +65,27 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
             if !piece.removals.is_empty() {
                 collected += versions;
                 // Before the write, which stores it.
-                core.garbage.lock().note_removal(versions);
+                core.garbage.lock().note_removal(&piece.span.start, versions);
                 core.write(&piece).await?;
             }
         }
     }
-    let is_whole = spans == core.served_span.read().descriptor.spans();
-    if is_whole {
-        core.garbage.lock().end_pass(threshold, left);
+    let read: Vec<(Span, Garbage)> = parts.into_iter().zip(left).collect();
+    let group = core.served_span.read().descriptor.clone();
+    let has_whole_range = core.garbage.lock().end_pass(&group, threshold, &read);
+    if has_whole_range {
         // Like any next write, this one stores the result.
         core.write(&GcPiece { span: group.span.clone(), removals: WriteBatch::new() }).await?;
     }
     Ok(Response::Collected(collected))
 }
 
-/// All keys of the spans: those from `first` on, and then those before it.
-fn round_from(first: &Key, spans: &[Span]) -> Vec<Span> {
+/// All keys of the spans, with the index of their span: those from `first` on, and then those before it.
+fn round_from(first: &Key, spans: &[Span]) -> Vec<(usize, Span)> {
     let cut = |span: &Span| first.clone().max(span.start.clone()).min(span.end.clone());
     let after = spans.iter().map(|span| Span { start: cut(span), end: span.end.clone() });
-    after.chain(spans.iter().map(|span| Span { start: span.start.clone(), end: cut(span) })).collect()
+    let before = spans.iter().map(|span| Span { start: span.start.clone(), end: cut(span) });
+    after.enumerate().chain(before.enumerate()).collect()
 }
 
 impl Write for GcPiece {

@@ -175,7 +175,7 @@ fn commit(eval: &mut Evaluation<'_>, merge: &Merge, mark: Timestamp) -> Result<R
         put_threshold(&mut eval.batch, core.id, RangeState::RecordThreshold, both.record);
     }
     let garbage = GarbageRecord::load(&eval.reader, merge.right.id).map_err(|e| eval.error(e))?;
-    core.garbage.lock().absorb(garbage.unwrap_or_default());
+    core.garbage.lock().absorb(&merge.left, &merge.right, garbage.unwrap_or_default());
     if merge.is_join && is_allowed(eval, merge.right.id)? {
         eval.batch.put(Space::Local, &mergeable_guest_key(merge.right.span.start.as_bytes()), MERGEABLE);
     }

@@ -4,6 +4,7 @@ mod commit_wait;
 mod disk_full;
 mod drain;
 mod fuzz;
+mod garbage;
 mod moves;
 mod recovery;
 mod released_messages;

@@ -163,3 +163,28 @@ pub fn join(config: &mut Config, nodes: &[TestNode]) {
 pub fn code(error: &Error) -> &str {
     error.code().map_or("none", |code| code.code())
 }
+
+/// Creates the tables `one` and `two`, whose ranges are the last ones and share a Raft group.
+pub async fn two_tables_in_one_group(node: &TestNode, client: &Client) {
+    for table in ["one", "two"] {
+        let create = format!("CREATE TABLE {table} (k int PRIMARY KEY, v text)");
+        client.batch_execute(&create).await.expect("a table");
+        client.batch_execute(&format!("ALTER TABLE {table} SPLIT AT VALUES (0)")).await.expect("a split");
+    }
+    let store = node.node.store();
+    until("the ranges have joined", async || {
+        let led = store.led_ranges().expect("the ranges");
+        let [.., left, right] = led.as_slice() else { return false };
+        if right.is_grouped() {
+            return true;
+        }
+        if left.span.end == right.span.start && right.span.end == base::Key::MAX {
+            let is_ready =
+                |merge: proto::Merge, frozen: bool| async move { store.is_ready_to_merge(&merge, frozen).await };
+            // A new leaseholder may refuse it at first.
+            let _refusal = store.unite((left.clone(), right.clone()), true, is_ready).await;
+        }
+        false
+    })
+    .await;
+}
