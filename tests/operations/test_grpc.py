@@ -230,6 +230,53 @@ def test_a_check_names_each_range_of_a_raft_group(cluster, connect):
     eventually(share_a_group, seconds=120)
     assert [check.range_id for check in api("CheckReplicas")] == [each.range_id for each in api("ListRanges")]
 
+    # The node reads 128 MiB a second for a check. It once forgot the result after two seconds, and read the group again.
+    session.execute("ALTER TABLE head ADD COLUMN body text")
+    for _ in range(30):
+        session.execute("INSERT INTO head (body) SELECT repeat('x', 100000) FROM generate_series(1, 100)")
+
+    def comparisons(**request):
+        counted = 'holdfast_check_ranges_total{result="consistent"}'
+        before = node.metrics()[counted]
+        checks = api("CheckReplicas", **request)
+        return node.metrics()[counted] - before, checks
+
+    def reads_each_group_once():
+        def groups_of(ranges):
+            return [row["raft_group"] for row in session.execute(f"SHOW {ranges} WITH DETAILS").fetchall()]
+
+        # The ranges that the load has split off must join again.
+        if not share_a_group() or len(set(groups_of("RANGES FROM TABLE head")[1:])) > 1:
+            return False
+        groups = groups_of("RANGES")
+        count, checks = comparisons()
+        return (count, len(checks)) == (len(set(groups)), len(groups))
+
+    eventually(reads_each_group_once, seconds=240)
+    last = api("ListRanges")[-1]
+    count, checks = comparisons(start_key=last.start_key)
+    assert (count, [check.range_id for check in checks]) == (1, [last.range_id])
+
+
+@pytest.mark.long
+def test_a_check_names_missing_nodes_and_tries_no_range_without_a_quorum(cluster):
+    nodes = cluster(3)
+    nodes[0].sql("CREATE TABLE t (k int PRIMARY KEY)")
+    nodes[0].sql("ALTER TABLE t SPLIT AT VALUES (1), (2), (3), (4), (5)")
+    nodes.await_replicas()
+    for node in nodes[1], nodes[2]:
+        node.kill()
+    attempts = 'holdfast_check_ranges_total{result="incomplete"}'
+
+    def gives_up_at_once():
+        before = nodes[0].metrics()[attempts]
+        status, said = holdfast("debug", "check", "--only", "replicas", "--rpc-addr", nodes[0].rpc_addr)
+        is_named = all(f"node {node.id} does not answer" in said for node in (nodes[1], nodes[2]))
+        has_tried = nodes[0].metrics()[attempts] > before
+        return status == 1 and is_named and said.count("it has no quorum without node") >= 6 and not has_tried
+
+    eventually(gives_up_at_once, seconds=120)
+
 
 @pytest.mark.long
 def test_a_node_is_decommissioned(cluster, connect):

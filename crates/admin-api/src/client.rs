@@ -13,6 +13,9 @@ use crate::{Error, pb};
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// The limit for each result of a check. The snapshot of a table is gone after `--gc-ttl` anyway.
 const CHECK_WITHIN: Duration = Duration::from_secs(24 * 3600);
+/// How often an interrupted check of the replicas is called again without a new result, and the pause before each call.
+const RESUMPTIONS: u32 = 10;
+const RESUMPTION_PAUSE: Duration = Duration::from_secs(1);
 
 /// Calls one node, over a new connection for each call. `proto/admin.proto` describes the calls.
 pub struct Client {
@@ -63,10 +66,31 @@ impl Client {
         Ok(calling.await?.filter)
     }
 
-    /// Calls `CheckReplicas`, and passes each result to `each` when it arrives.
+    /// Calls `CheckReplicas`, and passes each result to `each` when it arrives. If the call fails after a result, it
+    /// goes on from there.
     pub async fn check_replicas(&self, each: &mut dyn FnMut(pb::RangeCheck)) -> Result<(), Error> {
-        let checks = self.call(async |mut api| api.check_replicas(pb::CheckReplicasRequest {}).await).await?;
-        self.receive(checks, each).await
+        let mut from: Vec<u8> = Vec::new();
+        let mut resumptions = 0_u32;
+        loop {
+            let request = pb::CheckReplicasRequest { start_key: from.clone() };
+            let mut each_new = |check: pb::RangeCheck| {
+                // A node of 0.5.0 begins with the first range again.
+                if check.end_key > from {
+                    from.clone_from(&check.end_key);
+                    resumptions = RESUMPTIONS;
+                    each(check);
+                }
+            };
+            let outcome = match self.call(async |mut api| api.check_replicas(request).await).await {
+                Ok(checks) => self.receive(checks, &mut each_new).await,
+                Err(error) => Err(error),
+            };
+            if outcome.is_ok() || resumptions == 0 {
+                return outcome;
+            }
+            resumptions -= 1;
+            tokio::time::sleep(RESUMPTION_PAUSE).await;
+        }
     }
 
     /// Calls `CheckIndexes`, and passes each result to `each` when it arrives.

@@ -2,12 +2,12 @@
 
 use base::NodeId;
 use base::version::Version;
-use proto::{RangeDescriptor, RangeMode, RangeStatus};
+use proto::{RangeMode, RangeStatus};
 use rpc::{Condition, Versions};
 use server::membership::join_service::NodeStatus;
 use server::membership::upgrade::VersionReport;
 use server::placement::overview::{NodeSummary, Summary};
-use server::repair::{RangeReport, TableReport, Verdict};
+use server::repair::{CheckedRange, TableReport, Verdict};
 
 use crate::pb;
 
@@ -76,12 +76,7 @@ pub(crate) fn range(status: RangeStatus) -> pb::Range {
     }
 }
 
-/// A report names only the Raft group. The id of the range is looked up in `ranges`, which are in key order.
-pub(crate) fn range_check(report: RangeReport, ranges: &[RangeStatus]) -> pb::RangeCheck {
-    let begun = ranges.partition_point(|range| range.descriptor.span.start <= report.span.start);
-    let range = ranges[..begun].last().map(|range| &range.descriptor);
-    let range = range.filter(|range| range.id == report.range && range.span.overlaps(&report.span));
-    let range_id = range.map_or(report.range.home_range(), RangeDescriptor::range_id);
+pub(crate) fn range_check(CheckedRange { id: range_id, report }: CheckedRange) -> pb::RangeCheck {
     let replicas =
         report.replicas.iter().zip(report.lines(true)).map(|(replica, description)| pb::ReplicaCheck {
             node_id: replica.node.0,

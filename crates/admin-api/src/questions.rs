@@ -5,7 +5,7 @@ use futures::stream::{self, BoxStream, TryStreamExt as _};
 use proto::BoxFuture;
 use server::membership::admin_calls::AdminCalls;
 use server::membership::join_service::{Answer, Question};
-use server::repair::{RepairAnswer, RepairQuestion};
+use server::repair::{CheckProgress, RepairAnswer, RepairQuestion};
 use server::telemetry::LogChange;
 
 use crate::{Error, convert, pb};
@@ -54,10 +54,11 @@ impl Respondent {
         }
     }
 
-    /// Checks all ranges. The check advances only while the stream is read.
-    pub fn check_replicas(self) -> Results<pb::RangeCheck> {
-        let batches = stream::try_unfold(Key::MIN, move |from| self.clone().check_ranges_from(from));
-        Box::pin(batches.try_flatten())
+    /// Checks the ranges from this key on. The check advances only while the stream is read.
+    pub fn check_replicas(self, from: Key) -> Results<pb::RangeCheck> {
+        Box::pin(stream::try_unfold(CheckProgress::new(from), move |progress| {
+            self.clone().check_range(progress)
+        }))
     }
 
     /// Checks all tables that have indexes. The check advances only while the stream is read.
@@ -70,22 +71,13 @@ impl Respondent {
         Ok(Box::pin(tables.and_then(move |(id, name)| self.clone().check_table(id, name))))
     }
 
-    /// Checks some ranges. Returns their results and the key at which to go on, or `None` after the last range.
-    async fn check_ranges_from(self, from: Key) -> Result<Option<(Results<pb::RangeCheck>, Key)>, Error> {
-        if from >= Key::MAX {
-            return Ok(None);
-        }
-        let reports = match self.ask(Question::Repair(RepairQuestion::CheckRanges(from))).await? {
-            Answer::Repair(RepairAnswer::Ranges(reports)) => reports,
-            other => return Err(unexpected(&other)),
-        };
-        let next = reports.last().ok_or_else(|| Error::Unexpected("no ranges".to_owned()))?.span.end.clone();
-        // A failure must not hide the verdicts. They then have the id of the home range.
-        let ranges = self.0.ranges().await.unwrap_or_default();
-        let checks = reports.into_iter().map(move |report| convert::range_check(report, &ranges));
-        let checks = checks.map(Ok::<_, Error>);
-        let checks: Results<pb::RangeCheck> = Box::pin(stream::iter(checks));
-        Ok(Some((checks, next)))
+    /// The result for the next range, or `None` after the last one.
+    async fn check_range(
+        self,
+        mut progress: CheckProgress,
+    ) -> Result<Option<(pb::RangeCheck, CheckProgress)>, Error> {
+        let checked = self.0.check_next_range(&mut progress).await.map_err(Error::Refused)?;
+        Ok(checked.map(|checked| (convert::range_check(checked), progress)))
     }
 
     async fn check_table(self, id: u32, name: String) -> Result<pb::TableCheck, Error> {

@@ -59,8 +59,12 @@ impl pb::admin_server::Admin for AdminService {
         Ok(Response::new(pb::RecommissionResponse {}))
     }
 
-    async fn check_replicas(&self, _: Request<pb::CheckReplicasRequest>) -> Reply<Self::CheckReplicasStream> {
-        Ok(Response::new(Box::pin(self.node().check_replicas().err_into::<Status>())))
+    async fn check_replicas(
+        &self,
+        request: Request<pb::CheckReplicasRequest>,
+    ) -> Reply<Self::CheckReplicasStream> {
+        let from = base::Key::from(request.into_inner().start_key);
+        Ok(Response::new(Box::pin(self.node().check_replicas(from).err_into::<Status>())))
     }
 
     async fn check_indexes(&self, _: Request<pb::CheckIndexesRequest>) -> Reply<Self::CheckIndexesStream> {

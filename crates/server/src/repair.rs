@@ -1,11 +1,13 @@
 //! Finds damaged data, and repairs it (docs/operate/repair.md).
 //!
-//! - The replicas of a range are compared by checksums: `replicas`, with the result in `report`.
+//! - The replicas of a range are compared by checksums: `replicas`, with the result in `report`. `all_ranges` does that
+//!   for an operator.
 //! - Indexes are compared with their tables: `indexes`, and `index_sums` at the leaseholders.
 //! - Both run in the background: `schedule`.
 //! - A node with a damaged file rebuilds all its replicas: [`damage`].
 //! - Ranges whose quorum is lost for good continue on a survivor: [`lost_quorum`].
 
+mod all_ranges;
 mod calls;
 pub mod damage;
 mod index_sums;
@@ -22,6 +24,7 @@ use base::metrics::{Counter, Registry};
 use storage::Engines;
 use tokio::sync::watch;
 
+pub use self::all_ranges::{CheckProgress, CheckedRange};
 pub use self::calls::{RepairAnswer, RepairCall, RepairQuestion};
 pub use self::indexes::{IndexProblem, TableReport};
 pub use self::report::{Difference, RangeReport, ReplicaReport, Verdict};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use admin_api::pb::{RangeCheck, TableCheck, Verdict};
+use admin_api::pb::{NodeState, RangeCheck, TableCheck, Verdict};
 use anyhow::{Result, bail};
 use base::Key;
 use base::outln;
@@ -41,7 +41,12 @@ enum Part {
 pub async fn run(options: &Options) -> Result<()> {
     let node = &options.through;
     // A wrong address must not wait as long as a check may take.
-    node.nodes().await?;
+    let members = node.nodes().await?;
+    if options.only != Some(Part::Indexes) {
+        for silent in members.iter().filter(|member| member.state() == NodeState::Silent) {
+            outln!("node {} does not answer, so its replicas may not be compared", silent.node_id);
+        }
+    }
     let (mut ranges, mut tables) = (Vec::new(), Vec::new());
     let checking = async {
         if options.only != Some(Part::Indexes) {

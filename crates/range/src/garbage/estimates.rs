@@ -64,7 +64,11 @@ pub(super) struct RangeEstimates {
 }
 
 impl RangeEstimates {
-    pub(super) fn new(group: &RangeDescriptor, inherited: Garbage, unswept_since: Timestamp) -> RangeEstimates {
+    pub(super) fn new(
+        group: &RangeDescriptor,
+        inherited: Garbage,
+        unswept_since: Timestamp,
+    ) -> RangeEstimates {
         let entries = group.each_range().map(|range| Entry::new(range.span, inherited, unswept_since));
         RangeEstimates { group: group.clone(), entries: entries.collect() }
     }

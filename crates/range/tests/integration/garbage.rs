@@ -98,7 +98,8 @@ impl Group {
         let settings = Settings { scan_rows_per_turn: 10, ..settings() };
         let clock = ManualClock::with_step(NOW, Duration::ZERO);
         let engine = FaultEngine::new(Arc::new(MemEngine::new()));
-        let kv = LocalKv::over(Arc::new(engine.clone()), clock.hybrid(settings.max_offset), &[key("m")], settings);
+        let kv =
+            LocalKv::over(Arc::new(engine.clone()), clock.hybrid(settings.max_offset), &[key("m")], settings);
         Group { w: World { kv, clock }, engine, last_txn: 0 }
     }
 
@@ -134,7 +135,8 @@ impl Group {
         let now = self.now();
         let deadline = ts(now.wall + DEADLINE / 2);
         let reads = reads(&[], now.wall);
-        let request = CommitRequest { start_ts: now, deadline, reads, ..commit(self.last_txn, writes, now.wall) };
+        let request =
+            CommitRequest { start_ts: now, deadline, reads, ..commit(self.last_txn, writes, now.wall) };
         let is_ours = self.home().descriptor().has_key(&key(writes[0].0));
         let leaseholder = if is_ours { self.home() } else { self.w.kv.range(&key(writes[0].0)) };
         leaseholder.execute(Request::Commit(request)).await.unwrap();

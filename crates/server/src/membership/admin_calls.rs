@@ -11,6 +11,7 @@ use super::admin;
 use super::join_service::{Answer, JoinService, Question};
 use crate::http::Health;
 use crate::placement::departures::DepartureError;
+use crate::repair::{CheckProgress, CheckedRange};
 
 /// Builds the handler of the rpc port's gRPC requests around the calls of a node.
 pub type AdminApi = fn(AdminCalls) -> Arc<dyn rpc::Admin>;
@@ -36,6 +37,18 @@ impl AdminCalls {
             self.join_service.network()?;
             let repair = self.join_service.repair()?;
             repair.range_statuses().await.map_err(|error| error.to_string())
+        })
+    }
+
+    /// The next result of a check of all ranges, or why the node cannot go on now. `None` after the last range.
+    pub fn check_next_range<'a>(
+        &'a self,
+        progress: &'a mut CheckProgress,
+    ) -> BoxFuture<'a, Result<Option<CheckedRange>, String>> {
+        Box::pin(async move {
+            self.join_service.network()?;
+            let repair = self.join_service.repair()?;
+            repair.check_next_range(progress).await
         })
     }
 

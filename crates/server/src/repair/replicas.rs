@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use base::{GroupId, Key, NodeId, Span};
+use base::{GroupId, NodeId};
 use exec::jobs::Job;
 use futures::future::join_all;
 use placement_planner::fit;
-use proto::{RangeEvent, RangeStatus};
+use proto::RangeEvent;
 use replica::{CheckError, CheckId, CheckMarker, Chunk, Position};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
@@ -22,11 +22,9 @@ use crate::placement::range_log::Action;
 
 /// Timeout of a call to a replica.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// An operator gets the results of the ranges that were begun within this time in one answer.
-const ANSWER_EVERY: Duration = Duration::from_secs(2);
-/// How often a range is checked for an operator while the result is incomplete, for example because the lease moves.
-const ATTEMPTS: u32 = 4;
-const ATTEMPT_PAUSE: Duration = Duration::from_millis(500);
+/// How often a chunk is asked for, or a group is checked for an operator, while the result is incomplete.
+pub(super) const ATTEMPTS: u32 = 4;
+pub(super) const ATTEMPT_PAUSE: Duration = Duration::from_millis(500);
 
 /// The chunks of one replica so far.
 struct Reading {
@@ -42,83 +40,6 @@ impl Reading {
 }
 
 impl Repair {
-    /// Checks ranges for an operator, wherever they are led, from this key on. Returns after a few seconds.
-    pub(super) async fn check_ranges(&self, mut from: Key) -> Result<Vec<RangeReport>, String> {
-        let (begun, rest) = (Instant::now(), Span::new(from.clone(), Key::MAX));
-        let list = async || self.ranges.all(&rest).await.map_err(|error| error.to_string());
-        let (mut ranges, mut reports, mut attempts) = (list().await?, Vec::new(), 1);
-        let network = self.ranges.peers.network();
-        while from < Key::MAX && (reports.is_empty() || begun.elapsed() < ANSWER_EVERY) {
-            let report = self.check_range_with(&from, &ranges, &reports).await;
-            let may_answer =
-                |replica: &ReplicaReport| replica.checksum.is_err() && network.is_live(replica.node);
-            let may_improve = report.index.is_err() || report.replicas.iter().any(may_answer);
-            if report.verdict() == Verdict::Incomplete && may_improve && attempts < ATTEMPTS {
-                tokio::time::sleep(ATTEMPT_PAUSE).await;
-                (ranges, attempts) = (list().await?, attempts + 1);
-                continue;
-            }
-            (from, attempts) = (report.span.end.clone(), 1);
-            reports.push(report);
-        }
-        Ok(reports)
-    }
-
-    /// Has the range with this key checked by its leaseholder. The span of the report contains the key. One check covers
-    /// all ranges of a Raft group, so an `earlier` report may do.
-    async fn check_range_with(
-        &self,
-        key: &Key,
-        ranges: &[RangeStatus],
-        earlier: &[RangeReport],
-    ) -> RangeReport {
-        let failed =
-            |range, span, why: String| RangeReport { range, span, index: Err(why), replicas: Vec::new() };
-        let (before, after) =
-            ranges.split_at(ranges.partition_point(|range| range.descriptor.span.start <= *key));
-        let Some(status) = before.last().filter(|range| range.descriptor.span.contains(key.as_bytes()))
-        else {
-            let end = after.first().map_or(Key::MAX, |next| next.descriptor.span.start.clone());
-            return failed(GroupId(0), Span::new(key.clone(), end), "no live node has these keys".to_owned());
-        };
-        let range = status.descriptor.id;
-        let is_grouped = status.descriptor.is_grouped();
-        let of_range = |report| RangeReport {
-            span: Span::new(key.clone(), status.descriptor.span.end.clone()),
-            ..report
-        };
-        if let Some(report) = earlier.iter().find(|report| is_grouped && report.range == range) {
-            return of_range(report.clone());
-        }
-        let checked = match status.leaseholder {
-            None => Err("it has no leaseholder".to_owned()),
-            Some(node) if node == self.ranges.store.node() => self.check_range(range, Pace::Requested).await,
-            Some(node) => {
-                let answer = self.ranges.peers.call_around(node, &RepairCall::check(range)).await;
-                answer.unwrap_or_else(|_| Err(format!("its leaseholder, node {}, gave no answer", node.0)))
-            }
-        };
-        match checked {
-            Ok(report) if is_grouped => {
-                let now = self.ranges.all(&Span::point(key.clone())).await.unwrap_or_default();
-                let is_unchanged = now.iter().any(|now| now.descriptor == status.descriptor);
-                match is_unchanged || report.verdict() == Verdict::Inconsistent {
-                    true => of_range(report),
-                    false => {
-                        failed(range, status.descriptor.span.clone(), "its Raft group has changed".to_owned())
-                    }
-                }
-            }
-            Ok(report)
-                if report.span.contains(key.as_bytes()) || report.verdict() == Verdict::Inconsistent =>
-            {
-                RangeReport { span: Span::new(key.clone(), report.span.end.max(key.next())), ..report }
-            }
-            Ok(_) => failed(range, status.descriptor.span.clone(), "it was split".to_owned()),
-            Err(why) => failed(range, status.descriptor.span.clone(), why),
-        }
-    }
-
     /// Checks a range that is led here. Reports a difference, and repairs it if there is a majority.
     pub(super) async fn check_range(&self, group: GroupId, pace: Pace) -> Result<RangeReport, String> {
         let id = CheckId::new(self.env.rng().next_u64()).unwrap_or(CheckId::MIN);
@@ -194,7 +115,18 @@ impl Repair {
         if node == self.ranges.store.node() {
             return self.ranges.store.checksum(id, from, with_entries).await;
         }
-        self.call(node, RepairCall::checksum(id, from, with_entries)).await.map_err(CheckError::Unknown)?
+        // A broken connection must not cost the chunks that were read. A node that is missing from the start, or that lets
+        // the timeout pass, is not waited for.
+        let mut attempts = if from == Position::default() { 1 } else { ATTEMPTS };
+        let begun = Instant::now();
+        loop {
+            let answer = self.call(node, RepairCall::checksum(id, from.clone(), with_entries)).await;
+            attempts -= 1;
+            if answer.is_ok() || attempts == 0 || begun.elapsed() >= ANSWER_WITHIN {
+                return answer.map_err(CheckError::Unknown)?;
+            }
+            tokio::time::sleep(ATTEMPT_PAUSE).await;
+        }
     }
 
     async fn call<T: DeserializeOwned>(&self, node: NodeId, call: Ask<T>) -> Result<T, String> {

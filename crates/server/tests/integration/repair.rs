@@ -7,12 +7,12 @@ use std::time::Duration;
 use base::env::{Listener, Net, Stream};
 use base::{Key, Span};
 use proto::BoxFuture;
-use server::repair::{RangeReport, RepairAnswer, RepairQuestion, Verdict};
+use server::repair::{CheckProgress, RangeReport, RepairAnswer, RepairQuestion, Verdict};
 use storage::keys::{RangeState, range_state_key};
 use storage::{Engine as _, Engines, MemEngine, Space, WriteBatch};
 use tokio_postgres::Client;
 
-use crate::support::{SOON, TestNode, add_node, join, three_nodes, until};
+use crate::support::{SOON, TestNode, add_node, join, three_nodes, two_tables_in_one_group, until};
 
 /// Three nodes with one range, which the first one leads, and a client of the first one.
 async fn three(check_interval: Duration) -> (Vec<TestNode>, Client) {
@@ -132,6 +132,24 @@ async fn the_background_check_finds_a_missing_index_entry() {
         evidence.contains("holdfast.public.t") && evidence.contains("index t_n_key: missing entry"),
         "{evidence}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_ranges_of_a_group_get_the_result_of_one_check() {
+    let node = TestNode::start(SOON).await;
+    let (client, _) = node.connect().await;
+    two_tables_in_one_group(&node, &client).await;
+    let group = node.node.store().led_ranges().unwrap().pop().unwrap();
+    let mut progress = CheckProgress::new(group.hull().start);
+    let mut checks = Vec::new();
+    while let Some(checked) = node.node.repair().check_next_range(&mut progress).await.unwrap() {
+        assert_eq!(checked.report.verdict(), Verdict::Consistent);
+        checks.push((checked.id, checked.report.span, checked.report.index));
+    }
+    // Each check has a log entry of its own.
+    let index = checks[0].2.clone();
+    let expected = group.each_range().map(|range| (range.range_id(), range.span, index.clone()));
+    assert_eq!((checks.len(), checks), (2, expected.collect::<Vec<_>>()));
 }
 
 /// A network whose firewall rejects the connections to one address.

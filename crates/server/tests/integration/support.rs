@@ -179,8 +179,9 @@ pub async fn two_tables_in_one_group(node: &TestNode, client: &Client) {
             return true;
         }
         if left.span.end == right.span.start && right.span.end == base::Key::MAX {
-            let is_ready =
-                |merge: proto::Merge, frozen: bool| async move { store.is_ready_to_merge(&merge, frozen).await };
+            let is_ready = |merge: proto::Merge, frozen: bool| async move {
+                store.is_ready_to_merge(&merge, frozen).await
+            };
             // A new leaseholder may refuse it at first.
             let _refusal = store.unite((left.clone(), right.clone()), true, is_ready).await;
         }
