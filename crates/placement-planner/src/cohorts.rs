@@ -3,7 +3,7 @@
 //! The members of a cohort keep their own Raft groups. [`super::raft_groups`] decides which of them share one.
 //!
 //! The strongest tie joins its two cohorts first. So if ranges are too many or too busy for one node, the weakest ties
-//! are cut. The rules GR1 to GR7 are in docs/internals/placement.md.
+//! are cut. The rules GR1 to GR8 are in docs/internals/placement.md.
 
 use std::collections::BTreeMap;
 

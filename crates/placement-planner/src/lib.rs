@@ -22,6 +22,7 @@ pub mod raft_groups;
 pub mod settings;
 pub mod shards;
 pub mod slices;
+mod splits;
 pub mod system_keys;
 pub mod ties;
 pub mod trials;

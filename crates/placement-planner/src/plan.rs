@@ -66,16 +66,18 @@ pub fn plan(view: &View) -> Vec<Move> {
     let rebalances = view.complete && REBALANCES.get();
     if rebalances {
         draft.gather_cohorts();
-        draft.even_out_load();
+        draft.holding_split_parts(view, Draft::even_out_load);
     }
     if view.complete && MERGES.get() {
         draft.merge_small_ranges(&view.failed_merges);
     }
     if rebalances {
         draft.hold_cut_shards();
-        draft.even_out_sizes();
-        draft.even_out_leaders();
-        draft.even_out_parties();
+        draft.holding_split_parts(view, |draft| {
+            draft.even_out_sizes();
+            draft.even_out_leaders();
+            draft.even_out_parties();
+        });
     }
     draft.moves
 }
@@ -105,6 +107,8 @@ pub struct View {
     pub raft_groups: BTreeMap<GroupId, RangeDescriptor>,
     /// Lists of Raft groups that should become one, on the nodes of the first.
     pub joins: Vec<Vec<GroupId>>,
+    /// The Raft groups with the parts of tied ranges that were split a short time ago. Their ties are not known yet.
+    pub just_split: BTreeSet<GroupId>,
     /// How many replicas may be planned for a node beyond those that move at once.
     pub queued_max: usize,
 }

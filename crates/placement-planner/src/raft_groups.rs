@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use crate::fit;
 use crate::plan::{Cut, Division, RangeView, View, load};
+use crate::splits::RecentSplits;
 use crate::ties::Ties;
 use crate::unions::Unions;
 
@@ -69,10 +70,11 @@ pub struct Regrouping {
     halved: BTreeMap<GroupId, (Instant, u64)>,
     /// The groups that could not become guests, the last pause of each, and when it ends.
     paused: BTreeMap<GroupId, (Duration, Instant)>,
+    splits: RecentSplits,
 }
 
 impl Regrouping {
-    /// Sets [`View::joins`]. A group that has had no requests for `idle_after` ends.
+    /// Sets [`View::joins`] and [`View::just_split`]. A group that has had no requests for `idle_after` ends.
     pub fn advise(
         &mut self,
         view: &mut View,
@@ -109,7 +111,10 @@ impl Regrouping {
                 }
             }
         }
-        taken.extend(self.halved.iter().filter(|(_, (at, _))| now - *at < MEASURED_AFTER).map(|(id, _)| *id));
+        let halved: BTreeSet<GroupId> =
+            self.halved.iter().filter(|(_, (at, _))| now - *at < MEASURED_AFTER).map(|(id, _)| *id).collect();
+        view.just_split = self.splits.update(view, |id| halved.contains(&id), now);
+        taken.extend(halved);
         if view.shares_groups && view.complete && view.targets.is_empty() {
             for cluster in clusters(view, zones, ties, &taken) {
                 // It leaves its rows to a new range, which can join then.

@@ -7,7 +7,7 @@ use base::GroupId;
 use serde::{Deserialize, Serialize};
 
 /// The rates are averaged over about this time.
-const AVERAGED_OVER: Duration = Duration::from_secs(30);
+pub(crate) const AVERAGED_OVER: Duration = Duration::from_secs(30);
 /// A transaction with more ranges ties none of them: it gains from the work of several nodes.
 pub const RANGES_MAX: usize = 16;
 /// Only so many ties are kept, the strongest.

@@ -11,6 +11,7 @@ mod closed_loop;
 mod cut_shards;
 mod raft_groups;
 mod slices;
+mod splits;
 mod together;
 
 const MIB: u64 = 1 << 20;

@@ -1,4 +1,4 @@
-//! Moves of leaderships that bring the ranges of a cohort to one node. See GR1 to GR7 in docs/internals/placement.md.
+//! Moves of leaderships that bring the ranges of a cohort to one node. See GR1 to GR8 in docs/internals/placement.md.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use base::{GroupId, NodeId};
 
 use super::draft::Draft;
 use super::leaders::{is_planner, load, must_stay};
-use super::{Change, RangeView, Reason};
+use super::{Change, RangeView, Reason, View};
 
 impl Draft<'_> {
     /// GR3: each cohort goes to the node that can lead most of it. What is left of it does the same.
@@ -49,6 +49,19 @@ impl Draft<'_> {
         });
         let ((count, _, _), node, arriving) = homes.max_by_key(|(merit, _, _)| *merit)?;
         (count > 1).then_some((node, arriving))
+    }
+
+    /// GR8: pursues some goals without the parts of recent splits, unless their node is overloaded. By GR4 their parties
+    /// stay too.
+    pub(super) fn holding_split_parts(&mut self, view: &View, goals: impl FnOnce(&mut Self)) {
+        let led = self.led(load);
+        let has_room =
+            |range: &RangeView| led.get(&range.leader).is_some_and(|has| *has <= self.capacity.overload);
+        let mut held = &view.just_split & &self.free;
+        held.retain(|id| self.ranges.get(id).is_some_and(has_room));
+        self.free.retain(|id| !held.contains(id));
+        goals(self);
+        self.free.extend(held);
     }
 
     /// GR4: the ranges of one cohort that one node leads. Later goals move such a party only as a whole.

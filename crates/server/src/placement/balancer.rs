@@ -76,7 +76,7 @@ struct Memory {
     trials: Trials,
     regrouping: Regrouping,
     forced: ForcedRegrouping,
-    /// Whether the last plan has changed Raft groups.
+    /// Whether the last plan has changed Raft groups, or expects to change them soon.
     is_regrouping: bool,
     ties: Ties,
     replaced: BTreeMap<NodeId, ProcessId>,
@@ -215,8 +215,11 @@ impl Balancer {
         self.assign_cohorts(&mut view, memory).await;
         self.advance_trials(&mut view, memory).await;
         let mut divisions = self.regroup(&mut view, &zones, memory).await;
-        memory.is_regrouping =
-            !divisions.is_empty() || view.moving.iter().any(|step| step.reason == Reason::Join);
+        // The part of a split should join as soon as its ties show.
+        let awaits_ties = view.shares_groups && !view.just_split.is_empty();
+        memory.is_regrouping = awaits_ties
+            || !divisions.is_empty()
+            || view.moving.iter().any(|step| step.reason == Reason::Join);
         divisions.extend(view.divisions());
         self.divide(divisions, memory);
         let begun = Instant::now();
