@@ -113,6 +113,7 @@ def test_analyze_fetches_only_a_sample(nodes, far):
     with growth(nodes) as grown:
         far.sql("ANALYZE t")
     assert grown[SENT] < whole[SENT] / 2
+    assert grown["holdfast_scan_keys_total"] < 1.5 * ROWS
     assert far.sql("SELECT reltuples FROM pg_class WHERE relname = 't'") == [(ROWS,)]
     found = {name: rest for name, *rest in far.sql("SELECT attname, n_distinct, null_frac FROM pg_stats WHERE tablename = 't'")}
     assert (found["id"], found["parent"], found["half"]) == ([-1, 0], [50, 0], [1, pytest.approx(0.5, abs=0.04)])

@@ -81,6 +81,7 @@ impl Ddl<'_> {
                 node: cx.node,
                 catalog: &session.catalog,
                 memory: &cx.state.memory,
+                counted,
                 session: Some(&*session),
             };
             let mut statistics = analyzer.statistics(&mut cx.tx, &table, &layout.primary).await?;

@@ -223,6 +223,11 @@ impl ScanStream {
         self.options.lock = lock;
     }
 
+    /// Changes the program for the next pages.
+    pub fn set_program(&mut self, program: Arc<Program>) {
+        self.options.program = Some(program);
+    }
+
     /// The next pages ask one range after the other, as they do under any row limit.
     pub fn read_in_order(&mut self) {
         self.rows_left.get_or_insert(u64::MAX);

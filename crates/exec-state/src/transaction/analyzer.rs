@@ -10,11 +10,14 @@ use std::sync::Arc;
 
 use base::memory::Account;
 use catalog::access::Rights;
-use catalog::{AuxiliaryDescriptor, SessionCatalog, TableDescriptor, TableLayout, TableStatistics};
+use catalog::{
+    AuxiliaryDescriptor, DescriptorId, SessionCatalog, TableDescriptor, TableLayout, TableStatistics,
+};
 use datum::error::sqlstate;
 use datum::{Error, Result, RowLayout};
 use proto::BoxFuture;
 use sql_eval::Expr;
+use system_views::{Counter, CounterReport};
 
 use self::extended_statistics::Request;
 use self::sample::Sample;
@@ -31,6 +34,8 @@ pub struct Analyzer<'a> {
     pub node: &'a Node,
     pub catalog: &'a SessionCatalog,
     pub memory: &'a Account,
+    /// The counters of the tables. They decide what a sample costs, but not which rows it has.
+    pub counted: &'a CounterReport,
     /// Work without a session pauses between its pages.
     pub session: Option<&'a StatementSession>,
 }
@@ -46,7 +51,7 @@ impl Analyzer<'_> {
         Box::pin(async move {
             let snapshot = &self.catalog.snapshot;
             let (keys, objects) = self.objects(table)?;
-            let sample = Sample::draw(self, tx, layout, &keys).await?;
+            let sample = Sample::draw(self, tx, table, layout, &keys).await?;
             let mut statistics = sample.statistics(table);
             let mut sample = sample.into_keys();
             let mut is_restricted = snapshot.is_restricted(table);
@@ -56,7 +61,7 @@ impl Analyzer<'_> {
                 let Some(own) = keys_of_member(&keys, table, &member) else { continue };
                 let layout =
                     TableLayout::new(&member, |index| sql::bind_index(&member, index, self.catalog))?;
-                sample.merge(Sample::draw(self, tx, &layout.primary, &own).await?.into_keys())?;
+                sample.merge(Sample::draw(self, tx, &member, &layout.primary, &own).await?.into_keys())?;
             }
             for (object, positions) in &objects {
                 let Some(definition) = object.statistics() else { continue };
@@ -79,6 +84,13 @@ impl Analyzer<'_> {
             }
             Ok(statistics)
         })
+    }
+
+    /// The rows of a table by its counters. Unlike `n_live_tup`, this never falls back on old statistics: too low a
+    /// number costs less than too high a one.
+    fn expected_rows(&self, table: &TableDescriptor) -> f64 {
+        let count = |counter| self.counted.get(DescriptorId(table.storage_id), counter) as f64;
+        count(Counter::RowsOffset) + count(Counter::Rows)
     }
 
     /// The different keys of all objects of a table, and each object with the positions of its keys among them.

@@ -4,6 +4,7 @@
 mod support;
 
 mod advisory_leases;
+mod analyze_scans;
 mod as_of;
 mod audit;
 mod backups;

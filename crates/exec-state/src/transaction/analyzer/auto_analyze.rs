@@ -136,7 +136,13 @@ impl Node {
         let is_first = snapshot.statistics(id).is_none();
         let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
         let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
-        let analyzer = Analyzer { node: self, catalog: &catalog, memory: &self.memory, session: None };
+        let analyzer = Analyzer {
+            node: self,
+            catalog: &catalog,
+            memory: &self.memory,
+            counted: &counted,
+            session: None,
+        };
         let mut statistics = analyzer.statistics(&mut tx, &table, &layout.primary).await?;
         statistics.taken = taken;
         if is_first && statistics.rows < ROWS_MIN {

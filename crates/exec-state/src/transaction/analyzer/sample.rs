@@ -1,6 +1,11 @@
 //! [`Sample`]: the statistics of a table, from the number of its rows and a random sample of them.
+//!
+//! One scan gives both. The sample is the rows whose keys have the lowest hashes (bottom-k sampling), and leaseholders
+//! count all rows but return only those below a limit. That limit begins where the expected number of rows suggests, and
+//! falls when the sample is full of lower hashes. So the expectation changes only the cost: equal tables get equal
+//! statistics, and so equal plans.
 
-use std::hash::BuildHasher;
+use std::collections::BinaryHeap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,43 +17,60 @@ use datum::{Datum, Result, RowLayout};
 use proto::BoxFuture;
 use sql_eval::Expr;
 use tokio::time::{Instant, sleep};
-use txn::{OwnWrites, ScanOptions};
 
 use crate::basics::error::out_of_memory;
 use crate::transaction::analyzer::Analyzer;
 use crate::transaction::analyzer::key_sample::KeySample;
-use crate::transaction::analyzer::sample_source::{SampleSource, stored_rows};
+use crate::transaction::analyzer::sample_source::{
+    SampleSource, rank, sample_program, scan_sample, share_with, stored_rows,
+};
 use crate::transaction::kv::SpanScan;
 use crate::transaction::{StatementSession, Tx};
 
 /// In the background, a scan pauses after each page for this many times as long as the page took.
 const PAUSE_FACTOR: u32 = 9;
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-const PAGE_BYTES: u64 = 256 << 10;
 /// The sample has at most this many rows, and this many values.
 const ROWS_MAX: usize = 30_000;
 const VALUES_MAX: usize = 300_000;
 /// Larger values are not kept. They count as different from all others.
 pub(crate) const VALUE_BYTES_MAX: usize = 128;
+/// A scan asks for so many times the rows that it needs. That covers chance, and a table that is smaller than expected.
+const MARGIN: f64 = 1.25;
 
 base::threshold! {
-    /// ANALYZE fetches a table with fewer rows as a whole. The leaseholders of a larger one count and sample it.
-    FETCHED_ROWS: u64 = 2_000, Count "sql.analyze_fetched_rows", drawn 1..=16;
+    /// If it expects or has read so many rows, ANALYZE asks whether the table is so large that it should skip ranges.
+    SMALL_ROWS: u64 = 2_000, Count "sql.analyze_small_rows", drawn 1..=16;
 }
 
 pub(crate) struct Sample {
+    layout: Arc<RowLayout>,
     /// `None` stands for a value that is too large.
     rows: Vec<Vec<Option<Datum>>>,
     /// The keys of statistics objects in the same rows.
     keys: KeySample,
+    /// One for each row. The first is the next to be replaced.
+    entries: BinaryHeap<Entry>,
     rows_max: usize,
-    /// The rows that were fetched, and the NULLs of each column in them.
-    seen: u64,
-    nulls: Vec<u64>,
-    /// The rows of the table, if not all were fetched.
-    table_rows: Option<f64>,
+    /// The share of their rows that leaseholders return.
+    share: f64,
+    /// The rows that they have counted, and those that they have returned.
+    examined: u64,
+    fetched: u64,
+    /// See [`SampleSource::scale`].
+    scale: f64,
     decoder: Decoder,
     memory: Reservation,
+}
+
+/// A row of the sample.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Entry {
+    rank: u64,
+    /// Its number among the fetched rows.
+    arrival: u64,
+    /// Its position in [`Sample::rows`].
+    place: usize,
 }
 
 impl Sample {
@@ -58,68 +80,99 @@ impl Sample {
     pub fn draw<'a>(
         analyzer: &'a Analyzer<'a>,
         tx: &'a mut Tx,
+        table: &'a TableDescriptor,
         layout: &'a Arc<RowLayout>,
         keys: &'a [Expr],
     ) -> BoxFuture<'a, Result<Sample>> {
         Box::pin(async move {
-            let (node, session) = (analyzer.node, analyzer.session);
-            let row_limit = FETCHED_ROWS.get();
-            let options = ScanOptions {
-                row_limit,
-                byte_limit: PAGE_BYTES,
-                own_writes: OwnWrites::All,
-                untracked: true,
-                ..ScanOptions::default()
-            };
-            let mut sample = Sample::new(analyzer, layout, keys);
-            let fetched = sample.read(tx.scan_spans(layout.spans(), options), row_limit, tx, session).await?;
-            if fetched < row_limit {
-                return Ok(sample);
+            let mut expected_rows = analyzer.expected_rows(table);
+            loop {
+                let mut sample = Sample::scan(analyzer, tx, layout, keys, expected_rows).await?;
+                if sample.rows.len() == sample.rows_max || sample.share >= 1.0 {
+                    sample.restore_order();
+                    return Ok(sample);
+                }
+                // The counters have missed deletions, as after a crash. A scan that expects nothing misses no row.
+                expected_rows = 0.0;
             }
-            sample = Sample::new(analyzer, layout, keys);
-            let source = SampleSource::choose(node, layout.clone()).await?;
-            let rows = sample.read(source.scan(tx, 0.0), 0, tx, session).await?;
-            let share = sample.rows_max as f64 / rows.max(1) as f64;
-            sample.read(source.scan(tx, share), 0, tx, session).await?;
-            sample.table_rows = Some((rows as f64 * source.scale).round());
-            Ok(sample)
         })
     }
 
-    fn new(analyzer: &Analyzer<'_>, layout: &RowLayout, keys: &[Expr]) -> Sample {
-        let width = layout.width as usize;
-        let rows_max = ROWS_MAX.min(VALUES_MAX / (width + keys.len()).max(1));
+    async fn scan(
+        analyzer: &Analyzer<'_>,
+        tx: &mut Tx,
+        layout: &Arc<RowLayout>,
+        keys: &[Expr],
+        expected_rows: f64,
+    ) -> Result<Sample> {
+        let mut sample = Sample::new(analyzer, layout, keys, expected_rows);
+        let mut scan = scan_sample(tx, layout, layout.spans(), sample.share);
+        let small_rows = SMALL_ROWS.get();
+        // With a low share, the first page alone would cover a large part of a table whose ranges should be skipped.
+        if expected_rows < small_rows as f64 {
+            sample.read(&mut scan, small_rows, tx, analyzer.session).await?;
+            if sample.examined < small_rows {
+                return Ok(sample);
+            }
+        }
+        let source = SampleSource::choose(analyzer.node, layout.clone()).await?;
+        if source.scale > 1.0 {
+            sample = Sample::new(analyzer, layout, keys, expected_rows / source.scale);
+            sample.scale = source.scale;
+            scan = source.scan(tx, sample.share);
+        }
+        sample.read(&mut scan, u64::MAX, tx, analyzer.session).await?;
+        Ok(sample)
+    }
+
+    fn new(analyzer: &Analyzer<'_>, layout: &Arc<RowLayout>, keys: &[Expr], expected_rows: f64) -> Sample {
+        let rows_max = ROWS_MAX.min(VALUES_MAX / (layout.width as usize + keys.len()).max(1));
         Sample {
+            layout: layout.clone(),
             rows: Vec::new(),
             keys: KeySample::new(keys.to_vec(), rows_max, analyzer.memory.reservation()),
+            entries: BinaryHeap::new(),
             rows_max,
-            seen: 0,
-            nulls: vec![0; width],
-            table_rows: None,
+            share: (MARGIN * rows_max as f64 / expected_rows.max(1.0)).min(1.0),
+            examined: 0,
+            fetched: 0,
+            scale: 1.0,
             decoder: layout.decoder(None),
             memory: analyzer.memory.reservation(),
         }
     }
 
-    /// Adds the rows that a scan returns, until it has examined `row_limit` rows (0: all). Returns how many it has examined.
+    /// Adds the pages of a scan, until it ends or has examined `row_limit` rows.
     async fn read(
         &mut self,
-        mut scan: SpanScan,
+        scan: &mut SpanScan,
         row_limit: u64,
         tx: &mut Tx,
         session: Option<&StatementSession>,
-    ) -> Result<u64> {
-        let before = tx.txn().rows_read();
+    ) -> Result<()> {
         let mut row = vec![Datum::Null; self.decoder.width()];
-        while row_limit == 0 || tx.txn().rows_read() - before < row_limit {
+        while self.examined < row_limit {
             let begun = Instant::now();
+            let before = tx.txn().rows_read();
             let Some(page) = scan.next_page(tx).await? else { break };
+            self.examined += tx.txn().rows_read() - before;
             for (key, value) in stored_rows(page)? {
+                self.fetched += 1;
+                let rank = rank(&self.layout, &key);
+                if self.next_to_go().is_some_and(|entry| entry.rank <= rank) {
+                    continue;
+                }
                 match self.decoder.decode_over(key.as_bytes(), &value, &mut row) {
-                    Ok(()) => self.add(&row)?,
+                    Ok(()) => self.add(rank, &row)?,
                     Err(error) if session.is_some() => return Err(error),
                     Err(_) => {}
                 }
+            }
+            // A new share makes the pages useless that were read ahead, so it must save much.
+            let needed = self.next_to_go().map(|entry| share_with(entry.rank));
+            if let Some(share) = needed.filter(|share| *share < self.share / 2.0) {
+                self.share = share;
+                scan.set_program(sample_program(&self.layout, share));
             }
             match session {
                 Some(session) => {
@@ -129,49 +182,68 @@ impl Sample {
                 None => sleep((begun.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await,
             }
         }
-        Ok(tx.txn().rows_read() - before)
+        Ok(())
+    }
+
+    /// The row with the highest rank, if the sample is full.
+    fn next_to_go(&self) -> Option<Entry> {
+        self.entries.peek().copied().filter(|_| self.rows.len() == self.rows_max)
     }
 
     /// The size of a row in the sample, in bytes.
-    fn bytes_of(row: &[Datum]) -> u64 {
-        row.iter().map(|value| value.memory_size().min(VALUE_BYTES_MAX) as u64).sum()
+    fn bytes_of(row: &[Option<Datum>]) -> u64 {
+        row.iter().map(|value| value.as_ref().map_or(VALUE_BYTES_MAX, Datum::memory_size) as u64).sum()
     }
 
-    /// Reservoir sampling (Vitter, 1985).
-    fn add(&mut self, row: &[Datum]) -> Result<()> {
-        self.nulls.iter_mut().zip(row).for_each(|(nulls, value)| *nulls += u64::from(value.is_null()));
-        self.seen += 1;
-        let kept = |value: &Datum| (value.memory_size() <= VALUE_BYTES_MAX).then(|| value.clone());
-        if self.rows.len() < self.rows_max {
-            self.memory.grow(Sample::bytes_of(row)).map_err(out_of_memory)?;
-            self.rows.push(row.iter().map(kept).collect());
-            return self.keys.put(self.rows.len() - 1, row);
-        }
-        // A hash instead of a random number: equal tables get equal statistics, and so equal plans.
-        let place = foldhash::quality::FixedState::with_seed(0).hash_one(self.seen) % self.seen;
-        if let Some(replaced) = self.rows.get_mut(place as usize) {
-            *replaced = row.iter().map(kept).collect();
-            self.keys.put(place as usize, row)?;
-        }
-        Ok(())
+    fn add(&mut self, rank: u64, row: &[Datum]) -> Result<()> {
+        let small = |value: &Datum| (value.memory_size() <= VALUE_BYTES_MAX).then(|| value.clone());
+        let kept: Vec<Option<Datum>> = row.iter().map(small).collect();
+        self.memory.grow(Sample::bytes_of(&kept)).map_err(out_of_memory)?;
+        let place = match self.next_to_go() {
+            Some(Entry { place, .. }) => {
+                self.entries.pop();
+                self.memory.shrink(Sample::bytes_of(&std::mem::replace(&mut self.rows[place], kept)));
+                place
+            }
+            None => {
+                self.rows.push(kept);
+                self.rows.len() - 1
+            }
+        };
+        self.entries.push(Entry { rank, arrival: self.fetched, place });
+        self.keys.put(place, row)
+    }
+
+    /// Puts the rows into the order of the table. Their places depend on the rows that they have replaced.
+    fn restore_order(&mut self) {
+        let mut entries = std::mem::take(&mut self.entries).into_vec();
+        entries.sort_unstable_by_key(|entry| entry.arrival);
+        self.rows = take_in_order(&mut self.rows, &entries);
+        self.keys.rows = take_in_order(&mut self.keys.rows, &entries);
+    }
+
+    fn table_rows(&self) -> f64 {
+        (self.examined as f64 * self.scale).round()
     }
 
     /// Frees all but the keys.
     pub fn into_keys(self) -> KeySample {
-        self.keys.of_rows(self.table_rows.unwrap_or(self.seen as f64))
+        let table_rows = self.table_rows();
+        self.keys.of_rows(table_rows)
     }
 
     /// The statistics of the table and its columns, without their time.
     pub fn statistics(&self, table: &TableDescriptor) -> TableStatistics {
-        let rows = self.table_rows.unwrap_or(self.seen as f64);
-        let scale = rows / self.seen.max(1) as f64;
+        let rows = self.table_rows();
+        let sampled = self.rows.len().max(1) as f64;
         let mut statistics = TableStatistics { rows, ..TableStatistics::default() };
-        for (at, (column, nulls)) in table.columns.iter().zip(&self.nulls).enumerate() {
+        for (at, column) in table.columns.iter().enumerate().take(self.layout.width as usize) {
             let all = self.rows.iter().filter_map(|row| row.get(at));
             let large = all.clone().filter(|value| value.is_none()).count();
             let values: Vec<&Datum> = all.flatten().filter(|value| !value.is_null()).collect();
-            let distinct = distinct(&values, large, (self.seen - nulls) as f64 * scale);
-            statistics.columns.push((column.id, distinct, *nulls as f64 / self.seen.max(1) as f64));
+            let present = values.len() + large;
+            let distinct = distinct(&values, large, present as f64 * (rows / sampled));
+            statistics.columns.push((column.id, distinct, (self.rows.len() - present) as f64 / sampled));
             if Distribution::exists_for(column.ty.ty) && !values.is_empty() {
                 let distribution =
                     Distribution::of(column.id, column.ty.ty, values, self.rows.len(), distinct);
@@ -180,6 +252,11 @@ impl Sample {
         }
         statistics
     }
+}
+
+/// The rows at the places of these entries.
+fn take_in_order<T>(rows: &mut [Vec<T>], entries: &[Entry]) -> Vec<Vec<T>> {
+    entries.iter().filter_map(|entry| rows.get_mut(entry.place).map(std::mem::take)).collect()
 }
 
 /// Estimates the distinct values among `total`, from a sample of them.

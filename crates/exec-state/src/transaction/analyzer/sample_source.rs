@@ -49,13 +49,33 @@ impl SampleSource {
 
     /// A scan whose pages have about this share of the rows, for [`stored_rows`]. `rows_read` counts all rows.
     pub fn scan(&self, tx: &mut Tx, share: f64) -> SpanScan {
-        // The cast saturates.
-        let output = Output::Sample((share * f64::from(u32::MAX)).ceil() as u32);
-        let program = Some(Arc::new(Program { layout: self.layout.clone(), filter: None, output }));
-        let options =
-            ScanOptions { program, own_writes: OwnWrites::All, untracked: true, ..ScanOptions::default() };
-        tx.scan_spans(self.spans.clone(), options)
+        scan_sample(tx, &self.layout, self.spans.clone(), share)
     }
+}
+
+/// As [`SampleSource::scan`], for these spans of a table.
+pub(super) fn scan_sample(tx: &mut Tx, layout: &Arc<RowLayout>, spans: Vec<Span>, share: f64) -> SpanScan {
+    let program = Some(sample_program(layout, share));
+    let options =
+        ScanOptions { program, own_writes: OwnWrites::All, untracked: true, ..ScanOptions::default() };
+    tx.scan_spans(spans, options)
+}
+
+/// The program that returns the rows with the lowest ranks: about this share of all.
+pub(super) fn sample_program(layout: &Arc<RowLayout>, share: f64) -> Arc<Program> {
+    // The cast saturates.
+    let output = Output::Sample((share * f64::from(u32::MAX)).ceil() as u32);
+    Arc::new(Program { layout: layout.clone(), filter: None, output })
+}
+
+/// The hash of a row's key. [`Output::Sample`] compares its upper half with the share.
+pub(super) fn rank(layout: &RowLayout, key: &Key) -> u64 {
+    datum::stored_hash(key.as_bytes().get(layout.prefix.len()..).unwrap_or_default())
+}
+
+/// The least share that has all rows up to this rank.
+pub(super) fn share_with(rank: u64) -> f64 {
+    ((rank >> 32) + 1) as f64 / f64::from(u32::MAX)
 }
 
 /// The keys and values in a page of a sample, or of a scan without a program.

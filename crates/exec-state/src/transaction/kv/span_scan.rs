@@ -1,8 +1,11 @@
 //! [`SpanScan`]: a scan of several spans, one after the other, such as those of a table in its shards.
 
+use std::sync::Arc;
+
 use base::Span;
 use datum::Result;
 use proto::ScanRows;
+use sql_eval::Program;
 use txn::{ScanOptions, ScanStream};
 
 use crate::transaction::Tx;
@@ -16,6 +19,7 @@ pub struct SpanScan {
     stream: Option<ScanStream>,
     /// The spans that have ended since one needed a second page.
     small_spans: usize,
+    reads_ahead: bool,
 }
 
 impl SpanScan {
@@ -28,11 +32,22 @@ impl SpanScan {
                 return Ok(Some(page));
             }
             self.at += 1;
-            tx.txn.read_spans_ahead(&self.spans[self.at..], self.small_spans, &self.options).await;
+            if self.reads_ahead {
+                tx.txn.read_spans_ahead(&self.spans[self.at..], self.small_spans, &self.options).await;
+            }
             self.small_spans += 1;
             self.stream = self.spans.get(self.at).map(|span| tx.scan(span.clone(), self.options.clone()));
         }
         Ok(None)
+    }
+
+    /// Changes the program for the next pages. The scan stops reading ahead, because another change would waste that.
+    pub(crate) fn set_program(&mut self, program: Arc<Program>) {
+        if let Some(stream) = &mut self.stream {
+            stream.set_program(program.clone());
+        }
+        self.options.program = Some(program);
+        self.reads_ahead = false;
     }
 }
 
@@ -40,6 +55,6 @@ impl Tx {
     /// Begins a scan of these spans.
     pub fn scan_spans(&mut self, spans: Vec<Span>, options: ScanOptions) -> SpanScan {
         let stream = spans.first().map(|span| self.scan(span.clone(), options.clone()));
-        SpanScan { spans, options, at: 0, stream, small_spans: 1 }
+        SpanScan { spans, options, at: 0, stream, small_spans: 1, reads_ahead: true }
     }
 }
