@@ -13,7 +13,7 @@ use crate::options::{StartOptions, WrongOption};
 /// [`WrongOption`] for a flag outside of its range.
 pub fn options(flags: &StartOptions, memory: &Shares, descriptors: usize) -> Result<storage_rocks::Options> {
     let cores = memory.threads().min(memory.cores) as u64;
-    // All memtables together take up to five and a quarter times this. More cores fill them faster. The size of a range
+    // All memtables together take up to 6.75 times this. More cores fill them faster. The size of a range
     // counts only files, so a memtable that is larger than a range would delay its split.
     let wanted =
         (cores * (16 << 20)).min(flags.range_max_bytes.unwrap_or(u64::MAX)).clamp(32 << 20, 256 << 20);

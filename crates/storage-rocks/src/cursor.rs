@@ -14,7 +14,7 @@ use storage::{Cursor, CursorOptions, Result, Snapshot, Space};
 use crate::disk_reads;
 use crate::engine::Shared;
 
-/// A snapshot keeps this many point cursors for its next readers.
+/// A snapshot keeps this many point cursors of each space for its next readers.
 const IDLE_MAX: usize = 16;
 
 type RawIterator = DBRawIteratorWithThreadMode<'static, DB>;
@@ -24,8 +24,8 @@ type RawIterator = DBRawIteratorWithThreadMode<'static, DB>;
 pub(crate) struct RocksSnapshot(Arc<Inner>);
 
 struct Inner {
-    /// The iterators of point cursors that were dropped. They borrow `snapshot`, and are dropped before it.
-    idle: Mutex<Vec<RawIterator>>,
+    /// The iterators of point cursors that were dropped, by space. They borrow `snapshot`, and are dropped before it.
+    idle: Mutex<[Vec<RawIterator>; Space::ALL.len()]>,
     /// Borrows `shared.db`. It is dropped explicitly, before `shared`.
     snapshot: ManuallyDrop<SnapshotWithThreadMode<'static, DB>>,
     shared: Arc<Shared>,
@@ -43,15 +43,20 @@ impl RocksSnapshot {
         }))
     }
 
-    fn cursor_on(&self, iterator: RawIterator, is_reusable: bool, is_watched: bool) -> Box<dyn Cursor> {
+    fn cursor_on(
+        &self,
+        iterator: RawIterator,
+        reusable_in: Option<Space>,
+        is_watched: bool,
+    ) -> Box<dyn Cursor> {
         let iterator = ManuallyDrop::new(iterator);
-        Box::new(RocksCursor { entry: None, iterator, is_reusable, is_watched, snapshot: self.clone() })
+        Box::new(RocksCursor { entry: None, iterator, reusable_in, is_watched, snapshot: self.clone() })
     }
 }
 
 impl Drop for Inner {
     fn drop(&mut self) {
-        self.idle.get_mut().clear();
+        self.idle.get_mut().iter_mut().for_each(Vec::clear);
         // SAFETY: it is dropped once, here, while `shared` is alive.
         unsafe { ManuallyDrop::drop(&mut self.snapshot) };
     }
@@ -67,9 +72,12 @@ impl Snapshot for RocksSnapshot {
 
     fn cursor(&self, space: Space, options: CursorOptions) -> Result<Box<dyn Cursor>> {
         crate::engine::stop_counting();
-        let is_reusable = space == Space::Mvcc && options == CursorOptions::point();
-        if is_reusable && let Some(iterator) = self.0.idle.lock().pop() {
-            return Ok(self.cursor_on(iterator, true, true));
+        let has_versions = matches!(space, Space::Mvcc | Space::Past);
+        let reusable_in = (has_versions && options == CursorOptions::point()).then_some(space);
+        if reusable_in.is_some()
+            && let Some(iterator) = self.0.idle.lock()[space as usize].pop()
+        {
+            return Ok(self.cursor_on(iterator, reusable_in, true));
         }
         let mut read = ReadOptions::default();
         if options.point {
@@ -92,7 +100,7 @@ impl Snapshot for RocksSnapshot {
         // iterator is dropped, or moved to `Inner::idle`.
         let iterator =
             unsafe { std::mem::transmute::<DBRawIteratorWithThreadMode<'_, DB>, RawIterator>(iterator) };
-        Ok(self.cursor_on(iterator, is_reusable, space == Space::Mvcc && !options.bypass_cache))
+        Ok(self.cursor_on(iterator, reusable_in, has_versions && !options.bypass_cache))
     }
 }
 
@@ -102,8 +110,8 @@ struct RocksCursor {
     entry: Option<(&'static [u8], &'static [u8])>,
     /// Borrows `snapshot`. It is dropped explicitly, before `snapshot`.
     iterator: ManuallyDrop<RawIterator>,
-    /// It is a point cursor without bounds, and has had no error.
-    is_reusable: bool,
+    /// Its space, if it is a point cursor without bounds, and has had no error.
+    reusable_in: Option<Space>,
     /// See [`disk_reads::watch_block_reads`].
     is_watched: bool,
     snapshot: RocksSnapshot,
@@ -114,8 +122,8 @@ impl Drop for RocksCursor {
         self.entry = None;
         // SAFETY: it is taken once, here, while `snapshot` is alive.
         let iterator = unsafe { ManuallyDrop::take(&mut self.iterator) };
-        if self.is_reusable {
-            let mut idle = self.snapshot.0.idle.lock();
+        if let Some(space) = self.reusable_in {
+            let idle = &mut self.snapshot.0.idle.lock()[space as usize];
             if idle.len() < IDLE_MAX {
                 idle.push(iterator);
             }
@@ -157,7 +165,7 @@ impl RocksCursor {
     #[inline(never)]
     fn check_status(&mut self) -> Result<()> {
         if let Err(error) = self.iterator.status() {
-            self.is_reusable = false;
+            self.reusable_in = None;
             return Err(self.snapshot.0.shared.error(&error));
         }
         Ok(())

@@ -5,7 +5,7 @@
 //! ├── FORMAT     the version of the layout; read before the engines are opened
 //! ├── KEYS       in an encrypted directory: the keys of the files in `data/` and `log/`
 //! ├── LOCK       held while the engines are in use
-//! ├── data/      spaces Mvcc and Local. No write-ahead log: the Raft logs replay what was not flushed (T13).
+//! ├── data/      spaces Mvcc, Local and Past. No write-ahead log: the Raft logs replay what was not flushed (T13).
 //! │              All column families are flushed together, so the files are always consistent.
 //! │              `incoming/` has the files of snapshots that are being received.
 //! └── log/       space Log: Raft logs and votes, and the state of the node. The write-ahead log is synced per batch.
@@ -14,8 +14,8 @@
 //! There are two instances, because in a single one the application of commands would wait for every sync of the log
 //! (docs/internals/decisions/0003-storage-layout.md has the measurements).
 //!
-//! This crate stores bytes and does not know versions. It only knows where the user key ends in a key of the Mvcc
-//! space, for the bloom filters.
+//! This crate stores bytes and does not know versions. It only knows where the user key ends in a key of Mvcc or
+//! Past, for the bloom filters.
 
 mod backlog;
 mod block_memory;

@@ -176,8 +176,10 @@ pub(crate) fn open_with(
             .map_err(|e| open_error(path, &e))?;
         let families = spaces.iter().map(|space| options.column_family(*space, &cache));
         let mut families = families.collect::<Result<Vec<_>, _>>().map_err(|e| open_error(path, &e))?;
-        // RocksDB requires this column family. It stays empty.
-        families.push(rocksdb::ColumnFamilyDescriptor::new("default", rocksdb::Options::default()));
+        if !spaces.contains(&Space::Past) {
+            // RocksDB requires this column family. It stays empty.
+            families.push(rocksdb::ColumnFamilyDescriptor::new("default", rocksdb::Options::default()));
+        }
         let db = DB::open_cf_descriptors(&settings, &at, families).map_err(|e| open_error(path, &e))?;
         let reserve_bytes = options.reserve_bytes(crate::disk_space::total_bytes(&at));
         let disk_space = DiskSpace::new(&at, options.free_bytes.clone(), reserve_bytes);
@@ -195,7 +197,8 @@ pub(crate) fn open_with(
         ))
     };
     let log = instance("log", Durability::Log, vec![Space::Log])?;
-    let data = instance(new_data.unwrap_or("data"), Durability::Flush, vec![Space::Mvcc, Space::Local])?;
+    let data_spaces = vec![Space::Mvcc, Space::Local, Space::Past];
+    let data = instance(new_data.unwrap_or("data"), Durability::Flush, data_spaces)?;
     options.damage.iter().for_each(|why| data.set_damage(why));
     if created {
         write_format(path, Format { state: State::Ready, ..format })?;

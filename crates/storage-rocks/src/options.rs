@@ -193,7 +193,7 @@ impl Options {
         // any size with blocks that cannot be read again. This option has no setter.
         let mut options =
             rocksdb::Options::default().get_options_from_string("uncache_aggressiveness=1000")?;
-        if space != Space::Mvcc {
+        if matches!(space, Space::Local | Space::Log) {
             // Each log entry is written next to the last one of its range, and so is its applied state. The memtable
             // remembers that place for each range and kind of key, and needs no search. This option has no setter.
             options =
@@ -212,7 +212,7 @@ impl Options {
         options.set_level_zero_stop_writes_trigger(backlog::STALL_FILES as i32 + 16);
         options.set_soft_pending_compaction_bytes_limit(backlog::STALL_DEBT_BYTES as usize);
         match space {
-            Space::Mvcc => {
+            Space::Mvcc | Space::Past => {
                 // A miss then reads 4 KiB of a filter or an index, and not those of a whole file.
                 table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
                 table.set_partition_filters(true);
@@ -221,10 +221,15 @@ impl Options {
                 // Point reads seek to a user key without knowing the version.
                 table.set_whole_key_filtering(false);
                 options.set_prefix_extractor(prefix_extractor());
+                // The past gets fewer writes, and these have many versions of each user key.
+                let (memtable_bytes, filter_ratio) = match space {
+                    Space::Past => (self.data_memtable_bytes / 2, 0.01),
+                    _ => (self.data_memtable_bytes, 0.05),
+                };
                 options.set_memtable_prefix_bloom_ratio(
-                    (MEMTABLE_FILTER_BYTES_MAX / self.data_memtable_bytes as f64).min(0.05),
+                    (MEMTABLE_FILTER_BYTES_MAX / memtable_bytes as f64).min(filter_ratio),
                 );
-                options.set_write_buffer_size(self.data_memtable_bytes);
+                options.set_write_buffer_size(memtable_bytes);
                 options.set_max_bytes_for_level_base(4 * self.data_memtable_bytes as u64);
                 options.set_target_file_size_base(self.file_bytes());
                 // A small file with scattered updates overlaps all of the next level. With the default of 25 files, the

@@ -82,13 +82,13 @@ impl Garbage {
         if is_log {
             self.log_bytes.fetch_add(batch.byte_len() as u64, Ordering::Relaxed);
         }
-        let mut single: Option<(Space, &[u8], &[u8], u64)> = None;
+        let mut singles: [Option<(Space, &[u8], &[u8], u64)>; Space::ALL.len()] = Default::default();
         for op in batch.iter() {
             match op {
                 Op::Put { .. } | Op::Delete { space: Space::Local, .. } => {}
                 Op::Delete { key, .. } if batch.len() < BULK_OPS && key.ends_with(&INTENT_SUFFIX) => {}
                 Op::Delete { space, key } => {
-                    let (_, first, last, keys) = single.get_or_insert((space, key, key, 0));
+                    let (_, first, last, keys) = singles[space as usize].get_or_insert((space, key, key, 0));
                     (*first, *last, *keys) = (key.min(*first), key.max(*last), *keys + 1);
                 }
                 Op::DeleteRange { space, start, end } => {
@@ -100,7 +100,7 @@ impl Garbage {
                 }
             }
         }
-        if let Some((space, first, last, keys)) = single {
+        for (space, first, last, keys) in singles.into_iter().flatten() {
             let slice = Slice { space, start: first.to_vec(), end: [last, &[0]].concat() };
             self.add(Deletion { slice, bytes: 0, keys });
         }

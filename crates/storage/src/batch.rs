@@ -152,6 +152,15 @@ impl WriteBatch {
         }
     }
 
+    /// Adds an operation.
+    pub(crate) fn push(&mut self, op: Op<'_>) {
+        match op {
+            Op::Put { space, key, value } => self.put(space, key, value),
+            Op::Delete { space, key } => self.delete(space, key),
+            Op::DeleteRange { space, start, end } => self.delete_range(space, start, end),
+        }
+    }
+
     /// Adds all operations of another batch after these.
     pub fn append(&mut self, other: &WriteBatch) {
         self.repr.extend_from_slice(&other.repr[1..]);

@@ -6,6 +6,7 @@ mod bulk;
 mod durability;
 mod entries;
 mod model;
+mod sweeps;
 mod versions;
 
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use base::env::Rng;
 use bytes::Bytes;
 
+pub use self::sweeps::sweeps_change_no_read;
 use crate::batch::{Op, WriteBatch};
 use crate::engine::{CursorOptions, Engine, Snapshot, Space};
 

@@ -14,6 +14,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use base::Timestamp;
 use base::thresholds::Threshold;
 use bytes::Bytes;
 
@@ -33,11 +34,14 @@ pub enum Space {
     Local = 1,
     /// Raft logs and votes, and the state of the node. In the log engine.
     Log = 2,
+    /// Old versions that a sweep has moved out of [`Space::Mvcc`]. In the data engine. Only
+    /// [`SweptEngine`](crate::SweptEngine) uses it, and no batch of a range names it. Since cluster version 9.
+    Past = 3,
 }
 
 impl Space {
     /// Every space.
-    pub const ALL: [Space; 3] = [Space::Mvcc, Space::Local, Space::Log];
+    pub const ALL: [Space; 4] = [Space::Mvcc, Space::Local, Space::Log, Space::Past];
 
     /// The name in files and metrics. It never changes.
     pub fn name(self) -> &'static str {
@@ -45,6 +49,8 @@ impl Space {
             Space::Mvcc => "mvcc",
             Space::Local => "local",
             Space::Log => "log",
+            // RocksDB has this column family in each directory, so no release meets one that it does not know.
+            Space::Past => "default",
         }
     }
 
@@ -57,8 +63,8 @@ impl Space {
 /// The two engines of a node.
 #[derive(Clone)]
 pub struct Engines {
-    /// Spaces [`Space::Mvcc`] and [`Space::Local`]: applied data. It is seldom synced, since the Raft logs replay
-    /// what a crash loses (T13).
+    /// Spaces [`Space::Mvcc`], [`Space::Local`] and [`Space::Past`]: applied data. It is seldom synced, since the Raft
+    /// logs replay what a crash loses (T13).
     pub data: Arc<dyn Engine>,
     /// Space [`Space::Log`]: written by one thread, and synced with every batch.
     pub log: Arc<dyn Engine>,
@@ -265,6 +271,9 @@ pub struct CursorOptions {
     pub point: bool,
     /// Do not change the cache. For long scans of data that will not be read again soon (GC, export).
     pub bypass_cache: bool,
+    /// The user reads only at or above this timestamp. So the cursor may leave out a version that a newer one at or
+    /// below it hides, and a tombstone at or below it with all older versions. Only in [`Space::Mvcc`].
+    pub since: Option<Timestamp>,
 }
 
 impl CursorOptions {

@@ -9,6 +9,8 @@
 //!         04 range-id(8) number(8)                  piece of a snapshot that is being received
 //!         05 user-key range-id(8) timestamp(12)     outcome of a merge under its anchor
 //!         06 number(8)                              block of intents; it belongs to the node, and to no range
+//!         07                                        latest horizon of the node's sweeps
+//! Past    as in Mvcc                                version that a sweep has moved
 //! Log     00 kind(1) …                              state of the node
 //!         01 range-id(8) kind(1)                    Raft state: vote, committed, purged
 //!         01 range-id(8) ff index(8)                log entry
@@ -201,6 +203,7 @@ pub(crate) const INTENT_MARK: u8 = 0x03;
 const STAGED: u8 = 0x04;
 const MERGE: u8 = 0x05;
 const INTENT_BLOCK: u8 = 0x06;
+const SWEEP_HORIZON: u8 = 0x07;
 
 /// State of a range, one value each, in [`Space::Local`](crate::Space::Local). The numbers are on disk and must not
 /// change.
@@ -316,6 +319,11 @@ pub fn intent_blocks_span() -> (Vec<u8>, Vec<u8>) {
 pub fn decode_intent_block_key(mut encoded: &[u8]) -> Result<u64> {
     take_u8(&mut encoded)?;
     take_u64(&mut encoded)
+}
+
+/// The key of the latest horizon of [sweeps](crate::sweeps). Since cluster version 9.
+pub fn sweep_horizon_key() -> Vec<u8> {
+    vec![SWEEP_HORIZON]
 }
 
 /// The key of a transaction record, which is stored under its anchor key.

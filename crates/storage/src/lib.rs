@@ -34,6 +34,7 @@ pub mod retained;
 pub mod size;
 pub mod sorted;
 pub mod split_key;
+pub mod sweeps;
 
 pub use batch::{Op, WriteBatch};
 pub use engine::{Cursor, CursorOptions, Engine, EngineStats, Engines, Health, Snapshot, Space};
@@ -42,3 +43,4 @@ pub use head_cache::HeadCache;
 pub use intent_blocks::{BlockLimits, IntentBlocks};
 pub use mem::MemEngine;
 pub use mvcc::{ReadAt, ReadError, Reader, Scanner};
+pub use sweeps::SweptEngine;

@@ -1,16 +1,16 @@
-//! [`MergeCursor`]: shows entries that are in memory among those of an engine.
+//! [`MergeCursor`]: shows further entries among those of a cursor.
 
 use crate::engine::Cursor;
 use crate::error::Result;
 
-/// A position in ordered entries in memory, within the bounds of the cursor that they are merged with.
+/// A position in ordered entries, within the bounds of the cursor that they are merged with.
 pub(crate) trait Layer: Send {
     /// Moves to the first entry at or above `key`.
-    fn move_to_key(&mut self, key: &[u8]);
+    fn move_to_key(&mut self, key: &[u8]) -> Result<()>;
     /// Moves to the last entry below `key`; `None` = to the last entry.
-    fn move_before(&mut self, key: Option<&[u8]>);
+    fn move_before(&mut self, key: Option<&[u8]>) -> Result<()>;
     /// Moves to the next or the previous entry.
-    fn advance(&mut self, forward: bool);
+    fn advance(&mut self, forward: bool) -> Result<()>;
     /// The key of the entry, if there is one.
     fn current_key(&self) -> Option<&[u8]>;
     /// Gets the value of the entry ready. Returns false if the entry is a deletion.
@@ -69,7 +69,7 @@ impl<L: Layer> MergeCursor<L> {
                 self.on = On::Over;
                 return Ok(true);
             }
-            self.over.advance(self.forward);
+            self.over.advance(self.forward)?;
         }
     }
 
@@ -85,7 +85,7 @@ impl<L: Layer> MergeCursor<L> {
         match self.on {
             On::Base if forward => _ = self.base.next()?,
             On::Base => _ = self.base.prev()?,
-            On::Over => self.over.advance(forward),
+            On::Over => self.over.advance(forward)?,
             On::Nothing => return Ok(false),
         }
         self.settle()
@@ -96,28 +96,28 @@ impl<L: Layer> Cursor for MergeCursor<L> {
     fn seek(&mut self, key: &[u8]) -> Result<bool> {
         self.forward = true;
         self.base.seek(key)?;
-        self.over.move_to_key(key);
+        self.over.move_to_key(key)?;
         self.settle()
     }
 
     fn seek_before(&mut self, key: &[u8]) -> Result<bool> {
         self.forward = false;
         self.base.seek_before(key)?;
-        self.over.move_before(Some(key));
+        self.over.move_before(Some(key))?;
         self.settle()
     }
 
     fn seek_to_first(&mut self) -> Result<bool> {
         self.forward = true;
         self.base.seek_to_first()?;
-        self.over.move_to_key(&[]);
+        self.over.move_to_key(&[])?;
         self.settle()
     }
 
     fn seek_to_last(&mut self) -> Result<bool> {
         self.forward = false;
         self.base.seek_to_last()?;
-        self.over.move_before(None);
+        self.over.move_before(None)?;
         self.settle()
     }
 

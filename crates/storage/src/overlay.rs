@@ -117,16 +117,19 @@ impl Snapshot for Overlay {
 }
 
 impl Layer for MapCursor<Slot> {
-    fn move_to_key(&mut self, key: &[u8]) {
+    fn move_to_key(&mut self, key: &[u8]) -> Result<()> {
         self.seek(key);
+        Ok(())
     }
 
-    fn move_before(&mut self, key: Option<&[u8]>) {
+    fn move_before(&mut self, key: Option<&[u8]>) -> Result<()> {
         self.seek_before(key);
+        Ok(())
     }
 
-    fn advance(&mut self, forward: bool) {
+    fn advance(&mut self, forward: bool) -> Result<()> {
         self.step(forward);
+        Ok(())
     }
 
     fn current_key(&self) -> Option<&[u8]> {

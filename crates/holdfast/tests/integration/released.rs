@@ -160,7 +160,7 @@ impl Records {
                     }
                 },
             },
-            Space::Mvcc => {
+            Space::Mvcc | Space::Past => {
                 let (prefix, suffix) = keys::split_mvcc(key).expect("a key of a version");
                 let mut user_key = Vec::new();
                 keys::decode_mvcc_prefix(prefix, &mut user_key).expect("a user key");

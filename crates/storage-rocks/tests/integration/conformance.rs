@@ -86,7 +86,13 @@ fn data_conforms() {
     conformance::run(&mut Rocks::new(Space::Mvcc), 0..8);
 }
 
-/// Rows are written into a span that was deleted, as after a snapshot. No file may end within the timestamp of a key.
+#[test]
+fn sweeps_change_no_read() {
+    let run = |seed| conformance::sweeps_change_no_read(&mut Rocks::new(Space::Mvcc), &Rng::new(seed));
+    assert!((0..4).map(run).sum::<u64>() > 0, "nothing was moved");
+}
+
+/// The last batch of a sweep has this form. No file may end within the timestamp of a key.
 #[test]
 fn point_cursors_find_the_versions_above_a_compacted_range_deletion() {
     let dir = TempDir::new().unwrap();

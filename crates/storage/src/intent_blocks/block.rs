@@ -29,7 +29,7 @@ pub(super) fn prefix_of(space: Space, key: &[u8]) -> Option<&[u8]> {
     match space {
         Space::Mvcc => key.strip_suffix(&INTENT_SUFFIX),
         Space::Local => key.strip_prefix(&[INTENT_MARK]),
-        Space::Log => None,
+        Space::Log | Space::Past => None,
     }
 }
 

@@ -74,18 +74,20 @@ fn owned((block, at): Place<'_>) -> (Arc<Block>, usize) {
 }
 
 impl Layer for BlockCursor {
-    fn move_to_key(&mut self, key: &[u8]) {
+    fn move_to_key(&mut self, key: &[u8]) -> Result<()> {
         let prefix = prefix_bound(self.space, key).map(|prefix| prefix.max(self.lower.as_slice()));
         self.move_to(prefix.and_then(|prefix| self.blocks.first_from(prefix)).map(owned));
+        Ok(())
     }
 
-    fn move_before(&mut self, key: Option<&[u8]>) {
+    fn move_before(&mut self, key: Option<&[u8]>) -> Result<()> {
         let ends = [key.and_then(|key| prefix_bound(self.space, key)), self.upper.as_deref()];
         self.move_to(self.blocks.last_below(ends.into_iter().flatten().min()).map(owned));
+        Ok(())
     }
 
-    fn advance(&mut self, forward: bool) {
-        let Some((block, at)) = self.place.take() else { return };
+    fn advance(&mut self, forward: bool) -> Result<()> {
+        let Some((block, at)) = self.place.take() else { return Ok(()) };
         let next = match forward {
             true if at + 1 < block.count() => Some((block, at + 1)),
             true => self.blocks.reaching(block.last_prefix()).nth(1).map(|next| (next.clone(), 0)),
@@ -93,6 +95,7 @@ impl Layer for BlockCursor {
             false => self.blocks.last_below(Some(block.prefix(0))).map(owned),
         };
         self.move_to(next);
+        Ok(())
     }
 
     fn current_key(&self) -> Option<&[u8]> {

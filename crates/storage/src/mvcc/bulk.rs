@@ -111,7 +111,7 @@ pub(super) fn set_intent_key(entry: &mut Vec<u8>, key: &[u8]) {
 }
 
 /// Moves forward to the first entry at or above `target`. Returns whether that is `target`.
-pub(super) fn advance(cursor: &mut dyn Cursor, target: &[u8]) -> Result<bool> {
+pub(crate) fn advance(cursor: &mut dyn Cursor, target: &[u8]) -> Result<bool> {
     for _ in 0..STEPS_BEFORE_SEEK {
         if !cursor.valid() || cursor.key() >= target {
             return Ok(cursor.valid() && cursor.key() == target);

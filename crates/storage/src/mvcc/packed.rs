@@ -76,7 +76,7 @@ pub fn unpack(bytes: &[u8], snapshot: &dyn Snapshot) -> Result<Option<WriteBatch
     while let Some((&tag, rest)) = input.split_first() {
         input = rest;
         let kind = tag >> 4;
-        let space = Space::from_u8(tag & 0x0f).ok_or_else(malformed)?;
+        let space = Space::from_u8(tag & 0x0f).filter(|space| *space != Space::Past).ok_or_else(malformed)?;
         let (key, value) = &mut last.get_mut(usize::from(kind)).ok_or_else(malformed)?[space as usize];
         take_difference(&mut input, key).ok_or_else(malformed)?;
         if kind != DELETE {

@@ -12,7 +12,7 @@ use super::decided::{Decided, IntentView, view_intent};
 use super::scanner::Scanner;
 use super::shared_cursor::SharingSnapshot;
 use super::version::{VersionMeta, decode_version};
-use super::walk::{Walk, span_cursor};
+use super::walk::{Walk, scan_cursor};
 use super::{ReadAt, ReadError};
 use crate::engine::{CursorOptions, Snapshot, Space};
 use crate::error::{Error, Result};
@@ -125,11 +125,11 @@ impl Reader {
         walk(&mut self.point, &self.snapshot)
     }
 
-    /// A walk over the span in one direction. It may leave out keys that were deleted at or below `read_ts`.
+    /// A walk over the span in one direction. It may leave out the entries that no read at or above `read_ts` sees.
     pub(super) fn walk_span(&self, span: &Span, read_ts: Timestamp, reverse: bool) -> Result<Walk> {
         let cursor = match self.dead_spans.as_ref().filter(|dead_spans| dead_spans.is_used()) {
             Some(dead_spans) => SparseCursor::open(&self.snapshot, dead_spans, span, read_ts, reverse)?,
-            None => span_cursor(&*self.snapshot, span)?,
+            None => scan_cursor(&*self.snapshot, span, read_ts)?,
         };
         Ok(match &self.dead_spans {
             Some(dead_spans) => Walk::new(cursor).counted(dead_spans.stepped()),

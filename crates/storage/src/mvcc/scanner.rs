@@ -195,6 +195,12 @@ impl Scanner {
         std::mem::take(&mut self.walk.dead_run.longest)
     }
 
+    /// The hidden versions and the tombstones that it has stepped on since the last call. Of a key with many versions
+    /// only about a dozen count: the scan seeks over the others.
+    pub fn take_dead_entries(&mut self) -> u64 {
+        std::mem::take(&mut self.walk.dead_entries)
+    }
+
     /// Moves to the next row. The keys on the way use up `budget`.
     fn advance(&mut self, budget: &mut usize) -> Result<ScanStop, ReadError> {
         loop {
@@ -214,7 +220,9 @@ impl Scanner {
             self.meta.ts = Timestamp::ZERO;
             let seen = if self.reverse { self.see_backward()? } else { self.see_forward()? };
             // A key that is only too young for the reader has set no timestamp.
-            self.walk.dead_run.note(seen == Visibility::Nothing && self.meta.ts != Timestamp::ZERO);
+            let is_deleted = seen == Visibility::Nothing && self.meta.ts != Timestamp::ZERO;
+            self.walk.dead_run.note(is_deleted);
+            self.walk.dead_entries += u64::from(is_deleted);
             self.place = if self.reverse { Place::NextKey } else { Place::InKey };
             if !self.intents.is_empty() {
                 self.keys_after_intent += 1;
@@ -295,7 +303,10 @@ impl Scanner {
             match self.walk.suffix()? {
                 // The last entry in this direction is the newest one. It hides the versions before it.
                 Suffix::Intent => seen = self.meet_intent()?.unwrap_or(seen),
-                Suffix::Version(ts) if ts <= self.at.read_ts => seen = self.hold(ts)?,
+                Suffix::Version(ts) if ts <= self.at.read_ts => {
+                    self.walk.dead_entries += u64::from(steps > 1);
+                    seen = self.hold(ts)?;
+                }
                 Suffix::Version(ts) if ts <= self.at.uncertainty_limit => uncertain = Some(ts),
                 Suffix::Version(_) => {}
             }

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use base::Span;
+use base::{Span, Timestamp};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
@@ -25,6 +25,8 @@ struct Pool {
 
 struct SharedCursor {
     cursor: Box<dyn Cursor>,
+    /// The [`CursorOptions::since`] that it was opened with.
+    since: Option<Timestamp>,
     /// There is no entry from this key up to the position of the cursor.
     gap_start: Option<Vec<u8>>,
 }
@@ -50,7 +52,7 @@ impl Snapshot for SharingSnapshot {
             return self.0.snapshot.cursor(space, options);
         }
         let (pool, lower, upper) = (self.0.clone(), options.lower, options.upper);
-        Ok(Box::new(PartCursor { pool, shared: None, lower, upper, is_valid: false }))
+        Ok(Box::new(PartCursor { pool, shared: None, lower, upper, since: options.since, is_valid: false }))
     }
 }
 
@@ -60,17 +62,23 @@ struct PartCursor {
     shared: Option<SharedCursor>,
     lower: Vec<u8>,
     upper: Vec<u8>,
+    since: Option<Timestamp>,
     is_valid: bool,
 }
 
 impl Pool {
-    /// The cursor in the slot. An empty slot gets the idle one, or else a new one.
-    fn lend<'s>(&self, slot: &'s mut Option<SharedCursor>) -> Result<&'s mut SharedCursor> {
-        let known = slot.take().or_else(|| self.idle.lock().take());
+    /// The cursor in the slot. An empty slot gets the idle one if that has the same `since`, or else a new one.
+    fn lend<'s>(
+        &self,
+        slot: &'s mut Option<SharedCursor>,
+        since: Option<Timestamp>,
+    ) -> Result<&'s mut SharedCursor> {
+        let known = slot.take().or_else(|| self.idle.lock().take_if(|idle| idle.since == since));
         let shared = match known {
             Some(shared) => shared,
             None => SharedCursor {
-                cursor: self.snapshot.cursor(Space::Mvcc, self.bounds.clone())?,
+                cursor: self.snapshot.cursor(Space::Mvcc, CursorOptions { since, ..self.bounds.clone() })?,
+                since,
                 gap_start: None,
             },
         };
@@ -100,7 +108,7 @@ impl PartCursor {
         let target = key.map_or(lower, |key| key.max(lower));
         self.is_valid = false;
         if target < self.upper.as_slice() {
-            let shared = self.pool.lend(&mut self.shared)?;
+            let shared = self.pool.lend(&mut self.shared, self.since)?;
             if !shared.is_at(target) {
                 shared.gap_start = None;
                 shared.cursor.seek(target)?;
@@ -112,7 +120,7 @@ impl PartCursor {
 
     fn move_back(&mut self, step: impl FnOnce(&mut dyn Cursor, &[u8]) -> Result<bool>) -> Result<bool> {
         self.is_valid = false;
-        let shared = self.pool.lend(&mut self.shared)?;
+        let shared = self.pool.lend(&mut self.shared, self.since)?;
         shared.gap_start = None;
         self.is_valid =
             step(&mut *shared.cursor, &self.upper)? && shared.cursor.key() >= self.lower.as_slice();

@@ -36,6 +36,17 @@ pub(super) fn span_cursor(snapshot: &dyn Snapshot, span: &Span) -> Result<Box<dy
     snapshot.cursor(Space::Mvcc, CursorOptions::within(lower, upper))
 }
 
+/// A cursor over the span for reads at or above `read_ts`. It may leave out the entries that these do not see.
+pub(super) fn scan_cursor(
+    snapshot: &dyn Snapshot,
+    span: &Span,
+    read_ts: Timestamp,
+) -> Result<Box<dyn Cursor>> {
+    let (lower, upper) = mvcc_span(span);
+    snapshot
+        .cursor(Space::Mvcc, CursorOptions { since: Some(read_ts), ..CursorOptions::within(lower, upper) })
+}
+
 /// Counts the deleted keys that a scan meets in a row.
 #[derive(Default)]
 pub(super) struct DeadRun {
@@ -64,6 +75,8 @@ pub(super) struct Walk {
     target: Vec<u8>,
     intents: IntentDecoder,
     pub dead_run: DeadRun,
+    /// The hidden versions and the tombstones that a scan has stepped on.
+    pub dead_entries: u64,
     /// The number of user keys that it has entered.
     keys: u64,
     /// Gets that number at the end.
@@ -82,7 +95,7 @@ impl Walk {
     pub fn new(cursor: Box<dyn Cursor>) -> Walk {
         let (prefix, target) = (Vec::with_capacity(64), Vec::with_capacity(80));
         let (intents, dead_run) = Default::default();
-        Walk { cursor, prefix, target, intents, dead_run, keys: 0, counter: None }
+        Walk { cursor, prefix, target, intents, dead_run, dead_entries: 0, keys: 0, counter: None }
     }
 
     /// Adds the keys that it enters to the counter.
@@ -177,16 +190,14 @@ impl Walk {
 
     /// Moves forward to the first entry of the next user key. Returns whether there is one.
     pub fn skip_key(&mut self) -> Result<bool> {
-        for _ in 0..STEPS_BEFORE_SEEK {
-            if !self.in_key() {
-                return Ok(self.cursor.valid());
-            }
-            if !self.cursor.next()? {
-                return Ok(false);
-            }
-        }
         if !self.in_key() {
             return Ok(self.cursor.valid());
+        }
+        for _ in 0..STEPS_BEFORE_SEEK {
+            if !self.next_in_key()? {
+                return Ok(self.cursor.valid());
+            }
+            self.dead_entries += 1;
         }
         // This target is longer than any key with the prefix, and no other user key has the same prefix.
         self.target.clear();
@@ -216,6 +227,7 @@ impl Walk {
             // Neighbours mostly differ at their ends, and that comparison needs no call.
             if has_same_len && last_word(prefix) == last_word(&self.prefix) && prefix == self.prefix {
                 older += 1;
+                self.dead_entries += 1;
                 if older < STEPS_BEFORE_SEEK {
                     continue;
                 }
@@ -233,6 +245,7 @@ impl Walk {
             let value = version_value(stored)?;
             self.keys += 1;
             self.dead_run.note(value.is_none());
+            self.dead_entries += u64::from(value.is_none());
             if let Some(value) = value
                 && !each(prefix, value)?
             {

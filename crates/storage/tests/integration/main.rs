@@ -3,3 +3,4 @@
 mod head_cache;
 mod intent_blocks;
 mod mem_engine;
+mod sweeps;

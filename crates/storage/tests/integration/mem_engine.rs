@@ -7,13 +7,14 @@ use storage::conformance::{self, Harness};
 use storage::fault::{Call, FaultEngine};
 use storage::{Engine, Error, Health, MemEngine, Space, WriteBatch};
 
-struct Mem {
+#[derive(Default)]
+pub struct Mem {
     engines: Vec<MemEngine>,
     paths: usize,
 }
 
 impl Mem {
-    fn of(&self, engine: &Arc<dyn Engine>) -> MemEngine {
+    pub fn of(&self, engine: &Arc<dyn Engine>) -> MemEngine {
         // Each check uses the engine that was created last.
         assert!(Arc::strong_count(engine) >= 1);
         self.engines.last().unwrap().clone()
@@ -47,7 +48,7 @@ impl Harness for Mem {
 
 #[test]
 fn conforms() {
-    conformance::run(&mut Mem { engines: Vec::new(), paths: 0 }, 0..150);
+    conformance::run(&mut Mem::default(), 0..150);
 }
 
 fn put(key: &[u8], value: &[u8]) -> WriteBatch {

@@ -13,7 +13,7 @@ use crate::engine::{Cursor, Snapshot};
 use crate::error::Result;
 use crate::keys::Suffix;
 use crate::mvcc::version::decode_version;
-use crate::mvcc::walk::{Walk, span_cursor};
+use crate::mvcc::walk::{Walk, scan_cursor, span_cursor};
 
 /// With debug assertions, a dead span of up to this many keys is read each time that it is left out. A check of larger
 /// ones would make the queues of such a build age.
@@ -87,7 +87,7 @@ impl Stretches {
                 break;
             }
         }
-        span_cursor(&*self.snapshot, &span)
+        scan_cursor(&*self.snapshot, &span, self.read_ts)
     }
 
     /// Reads what the scan leaves out. An intent proves nothing: it may have been resolved since the snapshot.
