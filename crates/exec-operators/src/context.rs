@@ -239,7 +239,8 @@ impl<'e> Cx<'e> {
     fn unprofiled_reads(&self) -> ReadCounts {
         let round_trips = self.state.session.shared.round_trips.count();
         let far_round_trips = self.state.session.shared.round_trips.far_count();
-        ReadCounts { rows: self.tx.txn().rows_read(), round_trips, far_round_trips }
+        let dead_entries = proto::DeadEntries::current_count();
+        ReadCounts { rows: self.tx.txn().rows_read(), dead_entries, round_trips, far_round_trips }
             .since(self.state.profiled_reads)
     }
 

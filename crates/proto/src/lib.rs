@@ -5,6 +5,7 @@
 
 mod batch;
 mod block;
+mod dead_entries;
 mod deferred;
 pub mod error;
 mod export;
@@ -24,6 +25,7 @@ pub mod wire;
 
 pub use batch::{BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, row_keys};
 pub use block::{Block, BlockBuilder, Chunk, ChunkEntries};
+pub use dead_entries::{Counted, DeadEntries};
 pub use deferred::{CommitRecord, DeferredCommitRequest, DeferredUpdate};
 pub use error::KvError;
 pub use export::{ExportPosition, ExportRequest, ExportResponse, ExportedVersion, ShardFilter};

@@ -77,6 +77,8 @@ pub struct Settings {
     pub scan_rows_alone: u64,
     /// Counts the keys that scans and validations of spans look at, also the deleted ones.
     pub scanned_keys: Counter,
+    /// Counts the old versions and tombstones that scans pass.
+    pub dead_entries: Counter,
     /// The threads that help with long scans.
     pub scan_helpers: Option<ScanHelpers>,
     /// The memory for changed keys, and the metrics of exports.
@@ -144,6 +146,7 @@ impl Default for Settings {
             scan_rows_per_turn: SCAN_ROWS_PER_TURN.get(),
             scan_rows_alone: SCAN_ROWS_ALONE.get(),
             scanned_keys: Counter::default(),
+            dead_entries: Counter::default(),
             scan_helpers: None,
             exports: Exports::default(),
             roster: Arc::default(),

@@ -16,6 +16,7 @@ mod call_counts;
 pub mod call_service;
 pub mod calls;
 mod commit_notices;
+mod counted_calls;
 pub mod forwarded_commits;
 pub mod gateways;
 pub mod inspection;
@@ -155,6 +156,9 @@ impl Peers {
                 return self.network.call_bulk(to, since, &encode(call.message())).await;
             }
             if let Some(calling) = limited_calls::call(&self.network, to, call.message()) {
+                return calling.await;
+            }
+            if let Some(calling) = counted_calls::call(&self.network, to, call.message()) {
                 return calling.await;
             }
             self.network.call(to, since, &encode(call.message())).await

@@ -48,6 +48,8 @@ pub struct Actual {
 pub struct ReadCounts {
     /// Rows and index entries, also those that a filter has dropped.
     pub rows: u64,
+    /// Old versions and tombstones that scans have passed.
+    pub dead_entries: u64,
     /// Waits for other nodes.
     pub round_trips: u64,
     /// Waits for other regions.
@@ -59,6 +61,7 @@ impl ReadCounts {
     pub fn plus(self, other: ReadCounts) -> ReadCounts {
         ReadCounts {
             rows: self.rows + other.rows,
+            dead_entries: self.dead_entries + other.dead_entries,
             round_trips: self.round_trips + other.round_trips,
             far_round_trips: self.far_round_trips + other.far_round_trips,
         }
@@ -68,6 +71,7 @@ impl ReadCounts {
     pub fn since(self, earlier: ReadCounts) -> ReadCounts {
         ReadCounts {
             rows: self.rows.saturating_sub(earlier.rows),
+            dead_entries: self.dead_entries.saturating_sub(earlier.dead_entries),
             round_trips: self.round_trips.saturating_sub(earlier.round_trips),
             far_round_trips: self.far_round_trips.saturating_sub(earlier.far_round_trips),
         }
@@ -75,7 +79,10 @@ impl ReadCounts {
 
     fn named(self) -> impl Iterator<Item = (&'static str, u64)> {
         let far = (self.far_round_trips > 0).then_some(("Far Round Trips", self.far_round_trips));
-        [("Rows Read", self.rows), ("Round Trips", self.round_trips)].into_iter().chain(far)
+        let dead = (self.dead_entries > 0).then_some(("Dead Entries", self.dead_entries));
+        [Some(("Rows Read", self.rows)), dead, Some(("Round Trips", self.round_trips)), far]
+            .into_iter()
+            .flatten()
     }
 }
 

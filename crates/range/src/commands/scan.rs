@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use base::{GroupId, Key, Span};
 use bytes::Bytes;
-use proto::{KvError, Response, ScanRequest, ScanResponse, ScanRows};
+use proto::{DeadEntries, KvError, Response, ScanRequest, ScanResponse, ScanRows};
 use sql_eval::program::{BatchRunner, Limits};
 use storage::keys::decode_mvcc_prefix;
 use storage::{Engine, ReadAt, Reader, Scanner};
@@ -88,7 +88,7 @@ async fn read_once(
     let mut pass = Pass::new(&source, request, &request.span, at, settings, group)?;
     let mut alone = 0;
     let resume = loop {
-        match pass.turn()? {
+        match pass.turn(settings)? {
             Progress::More => {}
             Progress::Done(resume) => break resume,
         }
@@ -185,7 +185,7 @@ impl Pass {
     }
 
     /// Reads the next rows.
-    fn turn(&mut self) -> Result<Progress, KvError> {
+    fn turn(&mut self, settings: &Settings) -> Result<Progress, KvError> {
         let Pass { scanner, sink, rows_left, byte_limit, locked, rows_per_turn, examined, .. } = self;
         let budget = *rows_per_turn as usize;
         // The key of the row that has reached a limit.
@@ -226,6 +226,7 @@ impl Pass {
                 false => None,
             },
         };
+        self.count_dead_entries(settings);
         self.survey_up_to(rest.as_ref())?;
         Ok(match rest {
             Some(rest) if !is_full => {
@@ -234,6 +235,18 @@ impl Pass {
             }
             rest => Progress::Done(rest),
         })
+    }
+
+    /// Counts the dead entries of this turn, for the node and for EXPLAIN ANALYZE.
+    fn count_dead_entries(&mut self, settings: &Settings) {
+        let dead = self.scanner.take_dead_entries();
+        if dead == 0 {
+            return;
+        }
+        settings.dead_entries.add(dead);
+        if let Some(counter) = DeadEntries::current() {
+            counter.add(dead);
+        }
     }
 
     /// Lets the leaseholder look for dead spans in what this turn has read, if that is likely to pay.

@@ -508,6 +508,11 @@ impl Start {
                 &[],
                 "Keys that scans and validations have looked at on the leaseholders of this node, deleted ones too.",
             ),
+            dead_entries: self.metrics.counter(
+                "scan_dead_entries_total",
+                &[],
+                "Old versions and tombstones that scans have passed on this node.",
+            ),
             scan_helpers: Some(range::ScanHelpers::new(self.env.clone(), self.config.scan_helpers)),
             exports: range::Exports::new(self.config.memory_bytes / 16, &self.metrics),
 lock_memory: Account::root("row locks", self.config.memory_bytes / 4),

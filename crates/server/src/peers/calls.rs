@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::trace::SpanRecord;
+use base::version::Version;
 use base::{GroupId, Key, NodeId, ProcessId, Span, Timestamp};
 use bytes::Bytes;
 use placement_planner::Locality;
@@ -230,6 +231,9 @@ calls! {
     /// A request to the node as the sequence server of this term.
     Sequence sequence(term: u64, request: exec::sequence::Request) -> exec::sequence::Reply, Purpose::Sequence
         => node.sql()?.sequences.answer(term, request).await;
+    /// An encoded read of EXPLAIN ANALYZE. The answer also says how many dead entries its scans have passed.
+    Counted counted(message: Bytes) -> (Bytes, u64) [since Version::RELEASE_0_6], Purpose::Range
+        => super::counted_calls::answer(node, from, message).await?;
 }
 
 impl Call {

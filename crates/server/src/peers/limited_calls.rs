@@ -17,7 +17,7 @@ use rpc::{CallError, Network};
 use super::ask::{Encoded, NoAnswer};
 use super::call_service::Handlers;
 use super::calls::Call;
-use super::decode_reply;
+use super::{counted_calls, decode_reply};
 
 /// Whether a call works for one session only. A bundle works for several.
 fn is_of_one_session(call: &Call) -> bool {
@@ -42,9 +42,14 @@ pub(super) fn call<'a>(
         return None;
     }
     let since = call.since();
-    let message = encode(Call::limited(payer.terms(), encode(call).into()).message());
+    let limited = Call::limited(payer.terms(), encode(call).into());
+    let counting = counted_calls::call(network, to, limited.message());
+    let message = encode(limited.message());
     Some(Box::pin(async move {
-        let answer = network.call(to, since, &message).await?;
+        let answer = match counting {
+            Some(counting) => counting.await?,
+            None => network.call(to, since, &message).await?,
+        };
         let (answer, pause) = decode_reply::<(Bytes, Duration)>(to, &answer)?;
         payer.pause(pause);
         Ok(answer)

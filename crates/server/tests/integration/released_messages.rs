@@ -170,7 +170,10 @@ fn calls_of_version_8_keep_their_bytes() {
 fn each_call_without_a_version_is_released() {
     let read = |version| std::fs::read_to_string(format!("testdata/calls-{version}.txt")).unwrap();
     let text = [4, 6, 7, 8].map(read).concat();
-    has_variants::<Call>(&text, &["RetiredDescriptors", "RetiredNotify", "RetiredPlacement", "RetiredWaits"]);
+    has_variants::<Call>(
+        &text,
+        &["Counted", "RetiredDescriptors", "RetiredNotify", "RetiredPlacement", "RetiredWaits"],
+    );
     has_variants::<server::peers::inspection::Inspection>(&text, &["RetiredStatements"]);
     has_variants::<server::peers::measurement::Measurement>(&text, &["RetiredCounters", "RetiredWriters"]);
 }

@@ -8,6 +8,7 @@ use exec_operators::Running;
 use exec_operators::dml::commutative::Way;
 use exec_operators::explain::render;
 use exec_state::session::settings;
+use proto::DeadEntries;
 use sql::Statement;
 use sql::explain::ReadCounts;
 use sql::plan::Query;
@@ -40,6 +41,26 @@ impl Session {
         explain: &Explain,
         portal: &mut Portal,
     ) -> Result<Vec<String>> {
+        let shows_reads = explain.analyze && (explain.summary || explain.buffers);
+        let counter = (shows_reads && !self.is_under_row_security()).then(DeadEntries::default);
+        DeadEntries::scope(counter, Box::pin(self.explain_lines(explain, portal))).await
+    }
+
+    /// Whether policies hide rows of any table from the current role. Dead entries would tell it which hidden rows were
+    /// changed or deleted. The tables of the plan are not enough: functions, triggers and foreign keys scan others.
+    fn is_under_row_security(&mut self) -> bool {
+        let (catalog, rights) = self.catalog_and_rights();
+        let role = &rights.user.role;
+        if role.superuser || role.bypass_rls {
+            return false;
+        }
+        catalog
+            .snapshot
+            .tables(self.shared.database)
+            .any(|table| rights.policies(&rights.user, table.id).is_some())
+    }
+
+    async fn explain_lines(&mut self, explain: &Explain, portal: &mut Portal) -> Result<Vec<String>> {
         let mut params = portal.params.clone();
         let query: Arc<Query> = match &explain.statement {
             Statement::Query(query) => Arc::new((**query).clone()),
@@ -119,11 +140,12 @@ impl Session {
         )
     }
 
-    /// The rows that the transaction has read so far, and the round trips of the session.
+    /// The rows that the transaction has read so far, the dead entries of the statement, and the round trips of the session.
     fn read_counts(&self) -> ReadCounts {
         let rows = self.tx.as_ref().map_or(0, |tx| tx.txn().rows_read());
         ReadCounts {
             rows,
+            dead_entries: DeadEntries::current_count(),
             round_trips: self.shared.round_trips.count(),
             far_round_trips: self.shared.round_trips.far_count(),
         }

@@ -254,7 +254,7 @@ impl Reading<'_> {
     async fn run(&mut self, pass: &mut Pass) -> Result<Option<Span>, KvError> {
         loop {
             let before = pass.examined;
-            let progress = pass.turn();
+            let progress = pass.turn(self.settings);
             let keys = match progress {
                 Ok(Progress::More) => self.settings.scan_rows_per_turn,
                 _ => pass.examined - before + SEEK_KEYS,

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use base::env::Env;
 use base::interrupt::{Interrupt, watching};
 use base::{GroupId, Span};
-use proto::{KvError, ScanRequest, ScanResponse, ScanRows};
+use proto::{DeadEntries, KvError, ScanRequest, ScanResponse, ScanRows};
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 use storage::keys::mvcc_span;
@@ -190,11 +190,14 @@ impl Team {
         let help = |permit: OwnedSemaphorePermit| {
             let (mut worker, own_env) = (Worker::new(&job, source.fork()), env.clone());
             let payer = admission::payer();
+            let counter = DeadEntries::current();
             let work = move || {
                 let job = worker.job.clone();
                 // An error of an interrupted expression ends its part like any other.
-                watching(&|| (!job.needs(0)).then_some(Interrupt::Canceled), || {
-                    while worker.help(payer.as_ref()) {}
+                DeadEntries::within(counter, || {
+                    watching(&|| (!job.needs(0)).then_some(Interrupt::Canceled), || {
+                        while worker.help(payer.as_ref()) {}
+                    });
                 });
                 drop(permit);
                 worker.answers
@@ -299,7 +302,7 @@ impl Worker {
                 (part, Pass::new(&self.source, &job.request, span, job.at, &job.settings, job.group))
             }
         };
-        let answer = match pass.and_then(|mut pass| Ok((pass.turn()?, pass))) {
+        let answer = match pass.and_then(|mut pass| Ok((pass.turn(&job.settings)?, pass))) {
             Ok((Progress::More, pass)) => {
                 self.current = Some((part, pass));
                 return true;

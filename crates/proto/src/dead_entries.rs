@@ -1,0 +1,117 @@
+//! [`DeadEntries`]: counts the old versions and tombstones that the scans of one statement have passed.
+//!
+//! The counter belongs to the future that is being polled, as a [trace](base::trace) does. So no request or answer has
+//! a field for it, and a statement without a counter pays nothing.
+
+use std::cell::RefCell;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll};
+
+thread_local! {
+    static CURRENT: RefCell<Option<DeadEntries>> = const { RefCell::new(None) };
+}
+
+/// A counter of dead entries. Its clones share the count.
+#[derive(Clone, Debug, Default)]
+pub struct DeadEntries(Arc<AtomicU64>);
+
+impl DeadEntries {
+    /// The counter of the future that is being polled.
+    #[inline]
+    pub fn current() -> Option<DeadEntries> {
+        CURRENT.with_borrow(Option::clone)
+    }
+
+    /// The count of the current counter; 0 without one.
+    pub fn current_count() -> u64 {
+        DeadEntries::current().map_or(0, |counter| counter.count())
+    }
+
+    /// Runs a future with this counter. With `None`, the counter of the caller gets nothing from it either.
+    pub fn scope<F: Future + Unpin>(counter: Option<DeadEntries>, future: F) -> Counted<F> {
+        Counted { counter, future }
+    }
+
+    /// [`DeadEntries::scope`] for work in another thread.
+    pub fn within<T>(mut counter: Option<DeadEntries>, work: impl FnOnce() -> T) -> T {
+        let _entered = CounterGuard::new(&mut counter);
+        work()
+    }
+
+    /// The count so far.
+    pub fn count(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// A scan has passed so many.
+    pub fn add(&self, entries: u64) {
+        self.0.fetch_add(entries, Ordering::Relaxed);
+    }
+}
+
+/// See [`DeadEntries::scope`].
+#[must_use = "a future does nothing unless it is polled"]
+pub struct Counted<F> {
+    counter: Option<DeadEntries>,
+    future: F,
+}
+
+impl<F: Future + Unpin> Future for Counted<F> {
+    type Output = F::Output;
+
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
+        let Counted { counter, future } = self.get_mut();
+        let _entered = CounterGuard::new(counter);
+        Pin::new(future).poll(cx)
+    }
+}
+
+/// Exchanges a counter with the current one until it is dropped.
+struct CounterGuard<'a>(&'a mut Option<DeadEntries>);
+
+impl CounterGuard<'_> {
+    fn new(counter: &mut Option<DeadEntries>) -> CounterGuard<'_> {
+        CURRENT.with_borrow_mut(|current| std::mem::swap(current, counter));
+        CounterGuard(counter)
+    }
+}
+
+impl Drop for CounterGuard<'_> {
+    fn drop(&mut self) {
+        CURRENT.with_borrow_mut(|current| std::mem::swap(current, self.0));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::Waker;
+
+    use super::*;
+
+    fn note(entries: u64) {
+        if let Some(counter) = DeadEntries::current() {
+            counter.add(entries);
+        }
+    }
+
+    #[test]
+    fn only_the_innermost_scope_counts() {
+        let counter = DeadEntries::default();
+        let scanning = pin!(async {
+            note(1);
+            DeadEntries::within(None, || {
+                note(10);
+                assert_eq!(DeadEntries::current_count(), 0);
+            });
+            note(2);
+            DeadEntries::current_count()
+        });
+        let mut counted = DeadEntries::scope(Some(counter.clone()), scanning);
+        assert_eq!(Pin::new(&mut counted).poll(&mut Context::from_waker(Waker::noop())), Poll::Ready(3));
+        note(100);
+        assert_eq!(counter.count(), 3);
+    }
+}
