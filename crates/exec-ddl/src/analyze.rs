@@ -21,9 +21,11 @@ impl Ddl<'_> {
         self.analyze_tables(tables, &counted).await
     }
 
-    /// VACUUM. Old versions of rows are removed in the background, so it is only counted.
+    /// VACUUM: sweeps the tables and their indexes. Garbage collection removes the old versions later.
     pub(super) async fn vacuum(&mut self, named: &Maintained, analyze: bool) -> Result<()> {
         let tables = self.maintained(named, "vacuum");
+        let spans: Vec<base::Span> = tables.iter().flat_map(|table| table.spans().to_vec()).collect();
+        self.node.ranges.sweep(&spans).await;
         let counted = self.counted(&tables).await;
         tables.iter().for_each(|table| self.node.note_vacuum(table, &counted));
         if analyze { self.analyze_tables(tables, &counted).await } else { Ok(()) }

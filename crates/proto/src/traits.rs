@@ -294,6 +294,12 @@ pub trait RangeAdmin: Send + Sync + 'static {
         Box::pin(std::future::ready(Ok(())))
     }
 
+    /// Moves the old versions in these spans out of the way of scans, at each live node. It only saves cost, so it
+    /// leaves out a node that cannot do so, and does nothing where there are no nodes.
+    fn sweep<'a>(&'a self, _spans: &'a [Span]) -> BoxFuture<'a, ()> {
+        Box::pin(std::future::ready(()))
+    }
+
     /// Lets the ranges that begin in this span be merged into their left neighbours. Returns their first keys.
     fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>>;
 

@@ -9,7 +9,7 @@ use base::metrics::Counter;
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 
-use crate::{Exports, Roster, ScanHelpers};
+use crate::{Exports, Roster, ScanHelpers, SweepOffers};
 
 /// What the coordinator of a transaction says about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,6 +79,8 @@ pub struct Settings {
     pub scanned_keys: Counter,
     /// Counts the old versions and tombstones that scans pass.
     pub dead_entries: Counter,
+    /// Gets the spans in which they have passed many.
+    pub sweep_offers: Arc<SweepOffers>,
     /// The threads that help with long scans.
     pub scan_helpers: Option<ScanHelpers>,
     /// The memory for changed keys, and the metrics of exports.
@@ -147,6 +149,7 @@ impl Default for Settings {
             scan_rows_alone: SCAN_ROWS_ALONE.get(),
             scanned_keys: Counter::default(),
             dead_entries: Counter::default(),
+            sweep_offers: Arc::default(),
             scan_helpers: None,
             exports: Exports::default(),
             roster: Arc::default(),

@@ -33,6 +33,7 @@ pub mod repair;
 mod settings;
 mod sickness;
 mod start_error;
+mod sweeper;
 pub mod telemetry;
 pub mod worse_plans;
 
@@ -46,3 +47,4 @@ pub use membership::{Identify, Identity};
 pub use node::{Listening, Node};
 pub use rpc::{Condition, Trouble};
 pub use start_error::StartError;
+pub use sweeper::Sweeper;

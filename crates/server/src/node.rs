@@ -30,6 +30,7 @@ use crate::placement::overview::Overview;
 use crate::placement::successor;
 use crate::repair::Repair;
 use crate::start_error::StartError;
+use crate::sweeper::Sweeper;
 use crate::{http, listen};
 
 use quorum_wait::QuorumWait;
@@ -68,6 +69,7 @@ pub struct Node {
     running: StopOnDrop,
     overview: Overview,
     repair: Repair,
+    sweeper: Sweeper,
     /// Asks for a look at the files of certificates and rules.
     reload: Arc<tokio::sync::Notify>,
     quorum_wait: QuorumWait,
@@ -137,6 +139,11 @@ impl Node {
     /// The checks and repairs of this node.
     pub fn repair(&self) -> &Repair {
         &self.repair
+    }
+
+    /// Sweeps the old versions of this node.
+    pub fn sweeper(&self) -> &Sweeper {
+        &self.sweeper
     }
 
     /// Reads the certificates and the rules again now. Without this, changed files apply within seconds.

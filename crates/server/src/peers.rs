@@ -37,6 +37,7 @@ mod slot_peers;
 mod table_gates;
 mod traced_requests;
 pub mod txn_status;
+pub(crate) mod vacuum;
 mod wait_clocks;
 pub mod wait_peers;
 pub mod write_pressure;

@@ -14,7 +14,9 @@ use txn::{Coordinator, TxnOptions};
 
 use crate::peers::range_lookup::RangeLookup;
 use crate::peers::range_status::RangeStatuses;
+use crate::peers::vacuum;
 use crate::placement::{settle, spread};
+use crate::sweeper::Sweeper;
 
 /// The only Raft group of a new cluster. All other groups and ranges get their numbers from one counter.
 pub const FIRST_RANGE: GroupId = GroupId(1);
@@ -34,6 +36,7 @@ const SPREAD_MAX: Duration = Duration::from_secs(10);
 pub struct Ranges {
     statuses: RangeStatuses,
     coordinator: Arc<Coordinator>,
+    sweeper: Sweeper,
     /// Ids that this node has taken from the counter. Locked while it takes more.
     spare_ids: Arc<tokio::sync::Mutex<std::ops::Range<u64>>>,
     /// The splits that have asked for an id since then.
@@ -42,8 +45,8 @@ pub struct Ranges {
 
 impl Ranges {
     /// The ranges of this node's cluster.
-    pub fn new(statuses: RangeStatuses, coordinator: Arc<Coordinator>) -> Ranges {
-        Ranges { statuses, coordinator, spare_ids: Arc::default(), wanted_ids: Arc::default() }
+    pub fn new(statuses: RangeStatuses, coordinator: Arc<Coordinator>, sweeper: Sweeper) -> Ranges {
+        Ranges { statuses, coordinator, sweeper, spare_ids: Arc::default(), wanted_ids: Arc::default() }
     }
 
     /// An id that no Raft group or range has ever had. Concurrent splits share a transaction on the counter.
@@ -195,6 +198,10 @@ impl RangeAdmin for Ranges {
 
     fn settle(&self, spans: Vec<Span>) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(settle::run(self, &self.statuses, spans))
+    }
+
+    fn sweep<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, ()> {
+        Box::pin(vacuum::run(&self.statuses.peers, &self.sweeper, spans))
     }
 
     fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>> {

@@ -231,7 +231,8 @@ struct Slow {
 /// # Errors
 /// If the disk is broken.
 pub fn snapshot_with_blocks(data: &MemEngine) -> storage::Result<Arc<dyn Snapshot>> {
-    storage::IntentBlocks::open(Arc::new(data.clone()), None)?.snapshot()
+    let swept = storage::SweptEngine::open(Arc::new(data.clone()))?;
+    storage::IntentBlocks::open(Arc::new(swept), None)?.snapshot()
 }
 
 fn begins_installation(op: Op<'_>) -> bool {

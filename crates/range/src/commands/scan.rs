@@ -186,6 +186,7 @@ impl Pass {
 
     /// Reads the next rows.
     fn turn(&mut self, settings: &Settings) -> Result<Progress, KvError> {
+        let examined_earlier = self.examined;
         let Pass { scanner, sink, rows_left, byte_limit, locked, rows_per_turn, examined, .. } = self;
         let budget = *rows_per_turn as usize;
         // The key of the row that has reached a limit.
@@ -226,7 +227,7 @@ impl Pass {
                 false => None,
             },
         };
-        self.count_dead_entries(settings);
+        self.note_dead_entries(settings, self.examined - examined_earlier, rest.as_ref());
         self.survey_up_to(rest.as_ref())?;
         Ok(match rest {
             Some(rest) if !is_full => {
@@ -237,8 +238,8 @@ impl Pass {
         })
     }
 
-    /// Counts the dead entries of this turn, for the node and for EXPLAIN ANALYZE.
-    fn count_dead_entries(&mut self, settings: &Settings) {
+    /// Counts the dead entries of this turn, for the node and for EXPLAIN ANALYZE, and offers its span for a sweep.
+    fn note_dead_entries(&mut self, settings: &Settings, rows: u64, rest: Option<&Span>) {
         let dead = self.scanner.take_dead_entries();
         if dead == 0 {
             return;
@@ -247,18 +248,24 @@ impl Pass {
         if let Some(counter) = DeadEntries::current() {
             counter.add(dead);
         }
+        settings.sweep_offers.note(dead, rows, || self.read_up_to(rest));
     }
 
     /// Lets the leaseholder look for dead spans in what this turn has read, if that is likely to pay.
     fn survey_up_to(&mut self, rest: Option<&Span>) -> Result<(), KvError> {
         let Some(core) = &self.leaseholder else { return Ok(()) };
-        let read = || match rest {
+        let dead_run = self.scanner.take_dead_run();
+        let wanted = core.dead_spans.wants_survey(dead_run, || self.read_up_to(rest));
+        wanted.map_or(Ok(()), |span| core.survey(&span))
+    }
+
+    /// What this turn has read, if `rest` is left.
+    fn read_up_to(&self, rest: Option<&Span>) -> Span {
+        match rest {
             None => self.span.clone(),
             Some(rest) if self.reverse => Span::new(rest.end.clone(), self.span.end.clone()),
             Some(rest) => Span::new(self.span.start.clone(), rest.start.clone()),
-        };
-        let wanted = core.dead_spans.wants_survey(self.scanner.take_dead_run(), read);
-        wanted.map_or(Ok(()), |span| core.survey(&span))
+        }
     }
 
     /// The approximate size of the answer so far.

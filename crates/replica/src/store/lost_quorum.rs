@@ -14,7 +14,7 @@ use proto::wire::Durable as _;
 use proto::wire::replication::{Applied, LogId, Vote};
 use serde::{Deserialize, Serialize};
 use storage::keys::{self, RaftState, RangeState};
-use storage::{Engines, IntentBlocks, Space, WriteBatch};
+use storage::{Engines, IntentBlocks, Space, SweptEngine, WriteBatch};
 
 use super::{OpenError, Store, descriptors, quarantine, removal};
 use crate::missing_spans;
@@ -102,7 +102,8 @@ impl Store {
 /// If an engine fails, or a replica to keep does not exist.
 pub async fn carry_out(env: &Env, engines: &Engines, node: NodeId, orders: &Orders) -> Result<(), OpenError> {
     let inner = engines.data.clone();
-    let blocks = env.run_blocking(move || IntentBlocks::open(inner, None)).await?;
+    let swept = Arc::new(env.run_blocking(move || SweptEngine::open(inner)).await?);
+    let blocks = env.run_blocking(move || IntentBlocks::open(swept, None)).await?;
     let engines = &Engines { data: Arc::new(blocks), ..engines.clone() };
     let opened = engines.clone();
     env.run_blocking(move || recover_snapshots(&*opened.data).and_then(|()| removal::resume(&opened)))

@@ -21,6 +21,7 @@ pub async fn begin(env: &Env, engines: &Engines) -> Result<(), Error> {
     if has_started(&*engines.log)?
         || has_keys(&*engines.log, Space::Log, node_states_end())?
         || has_keys(&*engines.data, Space::Mvcc, Vec::new())?
+        || has_keys(&*engines.data, Space::Past, Vec::new())?
     {
         return Err(Error::Corrupt(
             "the data directory holds data, but not the identity of its node, so engine/log is incomplete. \
@@ -109,6 +110,7 @@ mod tests {
             (Space::Log, node_state_key(NodeState::Starts)),
             (Space::Log, storage::keys::entry_key(GroupId(1), 3)),
             (Space::Mvcc, storage::keys::intent_key(b"k")),
+            (Space::Past, storage::keys::version_key(b"k", base::Timestamp::new(5, 0))),
         ] {
             let (env, engines) = engines();
             let engine = if space == Space::Log { &engines.log } else { &engines.data };

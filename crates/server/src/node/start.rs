@@ -28,7 +28,7 @@ use replica::{PendingWrites, Ranges, Store};
 use router::Router;
 use rpc::{Network, NodeEntry, Versions};
 use security::Pending;
-use storage::{BlockLimits, Engine, Engines, Health, IntentBlocks};
+use storage::{BlockLimits, Engine, Engines, Health, IntentBlocks, SweptEngine};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -68,6 +68,7 @@ use crate::recovery::{self, Recovery};
 use crate::repair::{self, Repair};
 use crate::sickness::{self, Watchdog};
 use crate::start_error::StartError;
+use crate::sweeper::{self, Sweeper};
 use crate::{audit_file, clock, gc, http, listen, memory_guard, reload};
 
 /// While a start waits for its ranges, it logs this often what it waits for. It waits without limit, because the other
@@ -349,6 +350,7 @@ struct LocalRanges {
     gateways: OtherGateways,
     overview: Overview,
     repair: Repair,
+    sweeper: Sweeper,
     /// Opens the places outside of the cluster.
     stores: Arc<dyn Stores>,
     /// How long versions and transaction records are kept at least (T5a, T9).
@@ -519,13 +521,24 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
 ..range::Settings::default()
         };
         let retention = settings.retention();
+        let offers = settings.sweep_offers.clone();
         let evaluators = Ranges::new(clock.clone(), settings);
         let waits = evaluators.waits().clone();
         let log_bytes_max = self.config.log_bytes_max;
         let cache_bytes = self.engines.data.stats().block_cache_bytes_max;
-        // From here on nothing may use the inner engine, which does not show the intents in blocks.
-        let limits = BlockLimits::new(cache_bytes, &self.metrics);
+        // From here on nothing may use the inner engine, which shows neither swept versions nor the intents in blocks.
         let data = self.engines.data.clone();
+        let data = Arc::new(self.env.run_blocking(move || SweptEngine::open(data)).await?);
+        let sweeper = Sweeper::new(sweeper::Parts {
+            env: self.env.clone(),
+            engine: data.clone(),
+            offers,
+            clock: clock.clone(),
+            admission: self.admission.clone(),
+            version: peers.network().version().clone(),
+            metrics: &self.metrics,
+        });
+        let limits = BlockLimits::new(cache_bytes, &self.metrics);
         let opening = self.env.run_blocking(move || IntentBlocks::open(data, Some(limits)));
         self.engines.data = Arc::new(opening.await?);
         let store = Store::open(replica::Parts {
@@ -586,6 +599,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             stopping: self.stopping.clone(),
             engines: self.engines.clone(),
             repair: repair.clone(),
+            sweeper: sweeper.clone(),
             ranges: status.clone(),
             waits: waits.clone(),
             txns: txns.clone(),
@@ -599,7 +613,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         }
         self.health.set_stage("waiting for a quorum of the other nodes");
         self.wait_for_ranges(&store, peers.network()).await?;
-        Ok(LocalRanges { status, waits, txns, gateways, overview, repair, stores, retention })
+        Ok(LocalRanges { status, waits, txns, gateways, overview, repair, sweeper, stores, retention })
     }
 
     /// Waits until all ranges of this node are served. If another node can be reached, it waits only while their number
@@ -641,7 +655,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         addr: &str,
     ) -> Result<Sql, StartError> {
         let Member { identity, processes: (_, process), clock, peers, .. } = member;
-        let LocalRanges { status, waits, txns, gateways, overview, .. } = ranges;
+        let LocalRanges { status, waits, txns, gateways, overview, sweeper, .. } = ranges;
         let transport = Arc::new(RangeTransport {
             peers: peers.clone(),
             bundler: Default::default(),
@@ -700,7 +714,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             memory: memory.clone(),
             peers: Some(txns.clone()),
         })?;
-        let ranges = Arc::new(RangesOfCluster::new(status.clone(), coordinator.clone()));
+        let ranges = Arc::new(RangesOfCluster::new(status.clone(), coordinator.clone(), sweeper.clone()));
         let (host, port) = addr.rsplit_once(':').unwrap_or_default();
         let node = exec::Node::new(exec::NodeParts {
             coordinator: coordinator.clone(),
@@ -884,7 +898,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         lag: watch::Receiver<Lag>,
     ) -> Node {
         let Member { identity, clock, peers, .. } = member;
-        let LocalRanges { status, waits, retention, overview, repair, stores, .. } = ranges;
+        let LocalRanges { status, waits, retention, overview, repair, sweeper, stores, .. } = ranges;
         let Sql { coordinator, node, memory, ranges } = sql;
         let (store, network, stop) = (status.store.clone(), peers.network().clone(), self.stop());
         let limits = gateway::Config {
@@ -917,6 +931,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             (gc::Pace { interval: self.config.gc_interval, retention }, self.metrics.clone());
         let collector = gc::Collector::new(store.clone(), peers.clone(), zones, pace, &metrics);
         self.spawn_until_stop("garbage-collector", collector.run());
+        self.spawn_until_stop("sweeper", sweeper.clone().run());
         let (env, engines, stopping) = (self.env.clone(), self.engines.clone(), stop.clone());
         let reclaiming = crate::reclaim::run(env, engines, store.clone(), metrics);
         let keeping_logs =
@@ -1019,6 +1034,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             running,
             overview,
             repair,
+            sweeper,
             reload,
             quorum_wait,
         }

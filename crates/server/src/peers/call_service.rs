@@ -21,6 +21,7 @@ use super::txn_status::TxnStatus;
 use super::{Peers, traced_requests};
 use crate::external_io::NodeStores;
 use crate::repair::Repair;
+use crate::sweeper::Sweeper;
 
 /// The parts of this node that answer calls.
 pub struct Handlers {
@@ -42,6 +43,8 @@ pub struct Handlers {
     pub stores: Arc<NodeStores>,
     /// Checks and repairs replicas.
     pub repair: Repair,
+    /// Sweeps for VACUUM.
+    pub sweeper: Sweeper,
     /// Whether this node stops, or is about to.
     pub stopping: Arc<AtomicBool>,
 }

@@ -1,0 +1,175 @@
+//! [`SweepOffers`]: the spans in which scans have passed mostly dead entries, until the node sweeps them.
+//!
+//! ```text
+//!   a turn of a scan ──► new ──► swept at once ──► repeated ──► swept again, when the young versions are old enough
+//! ```
+//!
+//! An offer is only a hint, and may be dropped: the next scan makes it again. One within a span that waits for its
+//! repetition is dropped, so the scans of a busy table cannot keep the node sweeping it.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use base::{Key, Span};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+/// A scan offers its span only with this many dead entries for each row. With fewer, a sweep would leave it as it is.
+const DEAD_PER_ROW_MIN: u64 = 2;
+/// The cost of an offer, beside its keys.
+const OFFER_OVERHEAD_BYTES: usize = 128;
+
+base::threshold! {
+    /// A turn of a scan that passes this many dead entries offers its span for a sweep.
+    ENTRIES_MIN: u64 = 1_024, Count "sweep.offer_entries", drawn 1..=16;
+    /// Of the scans that pass fewer, one offers its span each time that they have passed this many together.
+    SHARED_ENTRIES: u64 = 65_536, Count "sweep.shared_offer_entries", drawn 4..=64;
+    /// The memory for the spans that wait for a sweep.
+    BYTES_MAX: usize = 256 << 10, Bytes "sweep.offer_bytes", drawn 512..=(4 << 10);
+}
+
+/// The offers of a node.
+#[derive(Default)]
+pub struct SweepOffers {
+    /// The dead entries of the turns that were too small to offer their span.
+    shared_entries: AtomicU64,
+    queues: Mutex<Queues>,
+    offered: Notify,
+}
+
+#[derive(Default)]
+struct Queues {
+    new: VecDeque<Span>,
+    /// Each with the time at which it is due.
+    repeated: VecDeque<(Instant, Span)>,
+    bytes: usize,
+}
+
+impl SweepOffers {
+    /// Waits for the next span to sweep. A new one is returned once more after `repeat_after`. For one task only.
+    pub async fn next(&self, repeat_after: Duration) -> Span {
+        loop {
+            let taken = self.queues.lock().take(Instant::now(), repeat_after);
+            match taken {
+                Ok(span) => return span,
+                Err(Some(due)) => drop(tokio::time::timeout_at(due, self.offered.notified()).await),
+                Err(None) => self.offered.notified().await,
+            }
+        }
+    }
+
+    /// A turn of a scan has passed so many dead entries and rows in the span.
+    pub(crate) fn note(&self, dead_entries: u64, rows: u64, span: impl FnOnce() -> Span) {
+        if dead_entries < rows.saturating_mul(DEAD_PER_ROW_MIN) {
+            return;
+        }
+        if dead_entries < ENTRIES_MIN.get() {
+            let before = self.shared_entries.fetch_add(dead_entries, Ordering::Relaxed);
+            if before % SHARED_ENTRIES.get() + dead_entries < SHARED_ENTRIES.get() {
+                return;
+            }
+        }
+        // The keys may share the buffer of a large message.
+        let Span { start, end } = span();
+        let span = Span::new(Key::from(start.as_bytes()), Key::from(end.as_bytes()));
+        self.queues.lock().add(span);
+        self.offered.notify_one();
+    }
+}
+
+impl Queues {
+    fn add(&mut self, mut span: Span) {
+        let mut waiting = self.new.iter().chain(self.repeated.iter().map(|(_, span)| span));
+        if waiting.any(|other| other.contains_span(&span)) {
+            return;
+        }
+        // The turns of a scan follow each other, in either direction.
+        let mut freed_bytes = 0;
+        let neighbour = self.new.iter().rposition(|other| other.start <= span.end && span.start <= other.end);
+        if let Some(other) = neighbour.map(|at| &self.new[at]) {
+            freed_bytes = size(other);
+            span = Span::new(span.start.min(other.start.clone()), span.end.max(other.end.clone()));
+        }
+        let bytes = self.bytes - freed_bytes + size(&span);
+        if bytes > BYTES_MAX.get() {
+            return;
+        }
+        self.bytes = bytes;
+        match neighbour {
+            Some(at) => self.new[at] = span,
+            None => self.new.push_back(span),
+        }
+    }
+
+    /// The next span. Otherwise the time at which one will be due, if any waits.
+    fn take(&mut self, now: Instant, repeat_after: Duration) -> Result<Span, Option<Instant>> {
+        if let Some((_, span)) = self.repeated.pop_front_if(|(due, _)| *due <= now) {
+            self.bytes -= size(&span);
+            return Ok(span);
+        }
+        let Some(span) = self.new.pop_front() else { return Err(self.repeated.front().map(|(due, _)| *due)) };
+        self.repeated.push_back((now + repeat_after, span.clone()));
+        Ok(span)
+    }
+}
+
+fn size(span: &Span) -> usize {
+    span.start.as_bytes().len() + span.end.as_bytes().len() + OFFER_OVERHEAD_BYTES
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const REPEAT_AFTER: Duration = Duration::from_secs(2);
+
+    fn span(start: u32, end: u32) -> Span {
+        Span::new(Key::from(&start.to_be_bytes()[..]), Key::from(&end.to_be_bytes()[..]))
+    }
+
+    /// All spans that come within a minute.
+    async fn drain(offers: &SweepOffers) -> Vec<Span> {
+        let mut spans = Vec::new();
+        while let Ok(span) = tokio::time::timeout(Duration::from_secs(60), offers.next(REPEAT_AFTER)).await {
+            spans.push(span);
+        }
+        spans
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_turns_of_a_scan_are_one_offer_that_is_repeated_once() {
+        let offers = SweepOffers::default();
+        for (start, end) in [(2, 3), (3, 4), (1, 2)] {
+            offers.note(6_000, 1_000, || span(start, end));
+        }
+        offers.note(1_500, 1_000, || span(4, 5));
+        let begun = Instant::now();
+        assert_eq!(offers.next(REPEAT_AFTER).await, span(1, 4));
+        offers.note(6_000, 1_000, || span(2, 3));
+        assert_eq!(offers.next(REPEAT_AFTER).await, span(1, 4));
+        assert!(begun.elapsed() >= REPEAT_AFTER);
+        assert_eq!(drain(&offers).await, []);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn small_scans_make_an_offer_together() {
+        let offers = SweepOffers::default();
+        for scan in 0..256 {
+            offers.note(256, 1, || span(2 * scan, 2 * scan + 1));
+        }
+        assert_eq!(drain(&offers).await, [span(510, 511), span(510, 511)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn offers_beyond_the_memory_are_dropped() {
+        let offers = SweepOffers::default();
+        let room = BYTES_MAX.get() / size(&span(0, 1));
+        for scan in 0..room as u32 + 10 {
+            offers.note(6_000, 1, || span(2 * scan, 2 * scan + 1));
+        }
+        assert_eq!(drain(&offers).await.len(), 2 * room);
+        assert_eq!(offers.queues.lock().bytes, 0);
+    }
+}
