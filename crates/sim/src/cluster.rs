@@ -23,7 +23,7 @@ use crate::journal::Journal;
 use crate::net::{Host, Network, SimNet};
 use crate::process::Process;
 use crate::webhook::Webhook;
-use crate::{time, workload};
+use crate::{sweeps, time, workload};
 
 /// The names of the nodes. The first three create the cluster. Each node has the same index as its host in the network.
 pub const NODES: [&str; 9] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"];
@@ -274,7 +274,7 @@ impl Cluster {
         let shown_store = machine.store.clone();
         let shown_sql = machine.sql.clone();
         process.spawn(async move {
-            let end = match Node::start(env, config, engines, Box::new(|_| Ok(()))).await {
+            let end = match Node::start(env.clone(), config, engines, Box::new(|_| Ok(()))).await {
                 Ok(running) => {
                     is_member.set(true);
                     has_served.set(true);
@@ -307,6 +307,7 @@ impl Cluster {
                         async { workload::follow_exports(&running.sql().coordinator, Rng::new(!seed)).await };
                     let loading =
                         Box::pin(workload::load_blocks(running.sql(), Rng::new(seed.rotate_left(1))));
+                    let sweeping = Box::pin(sweeps::run(&env, &running, Rng::new(seed.rotate_left(2))));
                     let ended = tokio::select! {
                         biased;
                         what = exporting, if follows_exports.get() => Some(End::Inconsistent(what)),
@@ -318,6 +319,7 @@ impl Cluster {
                         () = transferring => None,
                         () = departing => None,
                         () = leftovers.search(running.sql()) => None,
+                        () = sweeping => None,
                     };
                     match ended {
                         Some(end) => end,

@@ -31,6 +31,7 @@ mod record_collection;
 mod regions;
 mod scale;
 mod session;
+mod sweeps;
 mod thresholds;
 mod time;
 mod webhook;

@@ -88,6 +88,24 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("dead-span-misses-in-flight", "--faults slow-disk --workloads queue", || {
         range(range::planted::Bug::DeadSpanMissesInFlight)
     }),
+    ("sweep-loses-writes", "--faults hand-over --workloads counter,bank", || {
+        storage(storage::planted::Bug::SweepLosesWrites)
+    }),
+    ("tombstone-leaves-alone", "--faults hand-over --workloads queue", || {
+        storage(storage::planted::Bug::TombstoneLeavesAlone)
+    }),
+    ("scan-ignores-horizon", "--faults hand-over --workloads bank", || {
+        storage(storage::planted::Bug::ScanIgnoresHorizon)
+    }),
+    ("point-read-skips-past", "--faults lost-answers --fault-gap 400 --workloads counter,bank", || {
+        storage(storage::planted::Bug::PointReadSkipsPast)
+    }),
+    ("deletion-skips-past", "--faults isolation --workloads bank,queue --raft-log-bytes 1000", || {
+        storage(storage::planted::Bug::DeletionSkipsPast)
+    }),
+    ("step-ignores-cancellation", "--faults isolation --workloads bank,queue --raft-log-bytes 1000", || {
+        storage(storage::planted::Bug::StepIgnoresCancellation)
+    }),
     ("ignore-gc-threshold", "--workloads bank", || range(range::planted::Bug::IgnoreGcThreshold)),
     ("export-skips-old-intents", "--faults slow-apply --workloads export,bulk", || {
         range(range::planted::Bug::ExportSkipsOldIntents)
@@ -549,6 +567,12 @@ const BUGS: &[(&str, &str, fn())] = &[];
 #[cfg(debug_assertions)]
 fn range(bug: range::planted::Bug) {
     std::mem::forget(range::planted::plant(bug));
+}
+
+/// Activates a bug of `storage` until the program ends.
+#[cfg(debug_assertions)]
+fn storage(bug: storage::planted::Bug) {
+    std::mem::forget(storage::planted::plant(bug));
 }
 
 /// Activates a bug of `catalog` until the program ends.

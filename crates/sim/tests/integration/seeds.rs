@@ -45,6 +45,14 @@ fn gc2_gc3_long_work_outlasts_the_retention_and_deleted_rows_go_on_request() {
 }
 
 #[test]
+fn sw1_old_versions_are_swept_beside_the_clients() {
+    let done = simulate("1", &["--faults", "hand-over", "--workloads", "bank", "--until", "15000"]);
+    let output = String::from_utf8_lossy(&done.stdout);
+    assert!(done.status.success(), "{output}");
+    assert!(output.contains("a random sweep has moved old versions"), "{output}");
+}
+
+#[test]
 fn fs4_an_upgrade_by_a_full_stop_ends_in_spite_of_power_cuts() {
     all_succeed((0..3).map(|seed| (seed.to_string(), vec!["--full-stop"])));
 }
