@@ -66,12 +66,14 @@ def test_explain_counts_dead_entries_through_each_node_until_vacuum(trio, urls):
         assert far.execute("SELECT count(*), sum(score % 100) FROM t").fetchone() == (40, 4 * 40)
 
 
-def test_a_role_with_hidden_rows_gets_no_count_and_sweeps_no_table_of_others(urls):
+def test_only_a_monitor_without_hidden_rows_gets_the_count_and_a_reader_sweeps_nothing(urls):
     with connect(urls[0]) as session:
         create(session, 40)
         update(session, 4)
         session.execute("CREATE ROLE reader; GRANT SELECT ON t TO reader; SET ROLE reader")
         session.execute("VACUUM t")
+        assert not any("Dead Entries" in str(explain(session, query)) for query in SCANS)
+        session.execute("RESET ROLE; GRANT pg_monitor TO reader; SET ROLE reader")
         assert dead(session) >= 3 * 40
         session.execute("RESET ROLE; ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY first ON t USING (id = 1)")
         session.execute("CREATE FUNCTION total() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT sum(score) FROM t); END'")

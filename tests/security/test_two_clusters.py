@@ -70,7 +70,7 @@ BEFORE = f"""
     INSERT INTO some_columns TABLE closed; INSERT INTO tenants TABLE closed; INSERT INTO masked TABLE closed;
     INSERT INTO of_team TABLE closed; INSERT INTO opened_rows TABLE closed; INSERT INTO private.granted TABLE closed;
     INSERT INTO tenants VALUES (0, 'mine', 0);
-    CREATE INDEX ON closed (amount); CREATE INDEX ON closed (upper(word));
+    CREATE INDEX ON closed (amount); CREATE INDEX ON closed (upper(word)); CREATE INDEX ON masked (amount);
     CREATE STATISTICS pairs ON word, amount FROM closed;
     CREATE MATERIALIZED VIEW summary AS SELECT * FROM closed;
     CREATE VIEW own_rows WITH (security_barrier) AS SELECT * FROM tenants WHERE id = 0 OR word = 'mine';
@@ -111,6 +111,7 @@ OF_COLUMN = [
     "SELECT count(*) FROM {relation} WHERE {column}::text::date IS NULL",
     "EXPLAIN SELECT * FROM {relation} WHERE {column} = {guess}",
     "EXPLAIN (ANALYZE, TIMING off, SUMMARY off) SELECT * FROM {relation} WHERE {column} <= {guess}",
+    "EXPLAIN (ANALYZE, BUFFERS, COSTS off, TIMING off, SUMMARY off) SELECT * FROM {relation} WHERE {column} = {guess}",
     "EXPLAIN SELECT * FROM {relation} AS OF SYSTEM TIME {moment} WHERE {column} = {guess}",
 ]
 HIDDEN_OBJECTS = ["closed", "tenants", "closed_amount_idx", "counter"]

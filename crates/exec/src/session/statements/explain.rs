@@ -42,22 +42,19 @@ impl Session {
         portal: &mut Portal,
     ) -> Result<Vec<String>> {
         let shows_reads = explain.analyze && (explain.summary || explain.buffers);
-        let counter = (shows_reads && !self.is_under_row_security()).then(DeadEntries::default);
+        let counter = (shows_reads && self.may_see_dead_entries()).then(DeadEntries::default);
         DeadEntries::scope(counter, Box::pin(self.explain_lines(explain, portal))).await
     }
 
-    /// Whether policies hide rows of any table from the current role. Dead entries would tell it which hidden rows were
-    /// changed or deleted. The tables of the plan are not enough: functions, triggers and foreign keys scan others.
-    fn is_under_row_security(&mut self) -> bool {
+    /// Dead entries within a condition on a key show the values that were masked or deleted before a GRANT. So only a
+    /// role that may see keys, as the bounds of ranges, gets them, and only if no policy hides rows from it. The tables of
+    /// the plan are not enough for that: functions, triggers and foreign keys scan others.
+    fn may_see_dead_entries(&mut self) -> bool {
         let (catalog, rights) = self.catalog_and_rights();
-        let role = &rights.user.role;
-        if role.superuser || role.bypass_rls {
-            return false;
-        }
-        catalog
-            .snapshot
-            .tables(self.shared.database)
-            .any(|table| rights.policies(&rights.user, table.id).is_some())
+        let user = &rights.user;
+        let mut tables = catalog.snapshot.tables(self.shared.database);
+        user.has_role(catalog::system::READ_ALL_STATS)
+            && (user.role.superuser || tables.all(|table| rights.policies(user, table.id).is_none()))
     }
 
     async fn explain_lines(&mut self, explain: &Explain, portal: &mut Portal) -> Result<Vec<String>> {
