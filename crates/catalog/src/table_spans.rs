@@ -38,10 +38,13 @@ impl TableDescriptor {
         }
     }
 
-    /// All keys of an index. If the descriptor lacks it, these are all spans that it can have.
+    /// All keys of an index. If the descriptor lacks it, these are all spans that it can have. Large values lie
+    /// where the rows lie.
     pub fn index_spans(&self, index: IndexId) -> TableSpans {
         let all = TableSpans { index: Some(index), ..self.spans() };
-        match self.index(index).map(|index| self.is_in_group(index)) {
+        let has_values = datum::apart::column_of(index).is_some();
+        let placed = if has_values { self.indexes.first() } else { self.index(index) };
+        match placed.map(|index| self.is_in_group(index)) {
             Some(true) => TableSpans { unsharded: false, ..all },
             Some(false) => TableSpans { group: None, ..all },
             None => all,

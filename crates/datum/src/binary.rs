@@ -393,6 +393,7 @@ pub fn to_binary(datum: &Datum, ty: Type, out: &mut Vec<u8>) -> Result<()> {
         Datum::Oid(oid) => out.extend_from_slice(&oid.to_be_bytes()),
         Datum::Array(array) => send_array(array, matches!(ty, Type::Int2Vector | Type::OidVector), out)?,
         Datum::Record(record) => send_record(record, out)?,
+        Datum::Apart(_) => return Err(crate::apart::not_fetched()),
     }
     Ok(())
 }

@@ -7,6 +7,7 @@
 //! ```text
 //! 0 NULL          1 zigzag varint              2 eight bytes          3 length · bytes
 //! 4 16 bytes      5 scale · zigzag varint (a small numeric)
+//! 6 a reference to a value that lies apart     7 the same for a decoder, never stored
 //! ```
 //!
 //! What the body means follows from the type, which the reader knows.
@@ -17,6 +18,7 @@ use base::encoding::{DecodeError, take};
 use num_bigint::BigInt;
 use smol_str::SmolStr;
 
+use crate::apart::{NOT_FETCHED, Reference};
 use crate::composite::Field;
 use crate::error::Result;
 use crate::numeric::SCALE_MAX;
@@ -31,6 +33,8 @@ pub const EIGHT: u64 = 2;
 pub const BYTES: u64 = 3;
 pub const SIXTEEN: u64 = 4;
 pub const DECIMAL: u64 = 5;
+pub const REFERENCE: u64 = 6;
+pub const CARRIED: u64 = 7;
 
 /// In eight bytes of varints, the bits that say that another byte follows.
 const CONTINUES: u64 = 0x8080_8080_8080_8080;
@@ -184,6 +188,10 @@ pub fn put_entry(out: &mut Vec<u8>, number: u64, datum: &Datum) {
             head(out, SIXTEEN);
             out.extend_from_slice(u);
         }
+        Datum::Apart(reference) => {
+            head(out, REFERENCE);
+            out.extend_from_slice(&reference.to_bytes());
+        }
         Datum::Numeric(Numeric::Small { mantissa, scale }) => {
             head(out, DECIMAL);
             put_varint(out, u64::from(*scale));
@@ -281,7 +289,7 @@ pub(crate) fn skip_body(input: &mut &[u8], kind: u64) -> Decoded<()> {
         BYTES => {
             take_slice(input)?;
         }
-        SIXTEEN => {
+        SIXTEEN | REFERENCE | CARRIED => {
             take(input, 16)?;
         }
         DECIMAL => {
@@ -358,6 +366,8 @@ pub fn take_body(input: &mut &[u8], kind: u64, ty: Type, depth: usize) -> Decode
             let (mantissa, scale) = take_decimal(input)?;
             Ok(Datum::Numeric(Numeric::Small { mantissa, scale }))
         }
+        REFERENCE => Err(DecodeError(NOT_FETCHED)),
+        CARRIED if depth == 0 => Ok(Datum::Apart(Reference::from_bytes(take_array(input)?))),
         _ => Err(mismatch()),
     }
 }

@@ -122,6 +122,7 @@ fn encode_body(datum: &Datum, out: &mut Vec<u8>) -> Result<()> {
             enc::put_u32(out, (lower as u32) ^ (1 << 31));
         }
         Datum::Null => {}
+        Datum::Apart(_) => return Err(crate::apart::not_fetched()),
         Datum::Record(row) if row.composite.is_some() => {
             let used = row.fields.iter().rposition(|field| !field.is_null()).map_or(0, |last| last + 1);
             row.fields.iter().take(used).try_for_each(|field| encode(field, false, false, out))?;

@@ -3,12 +3,13 @@
 //! | encoding | module |
 //! |---|---|
 //! | for clients | [`text`], [`binary`] |
-//! | in stored keys and rows | [`key`], [`codec`], [`row`] |
+//! | in stored keys and rows | [`key`], [`codec`], [`row`], [`apart`] |
 //! | between nodes | [`wire`] |
 //!
 //! Expressions and SQL functions are in the crate `sql-eval`. This crate has no catalog and does no I/O.
 
 pub mod answer;
+pub mod apart;
 pub mod arrays;
 pub mod batch;
 pub mod binary;

@@ -3,4 +3,10 @@
 base::planted_bugs! {
     /// The shard of an integer depends on its width, so equal values of `int` and `bigint` lie in different shards.
     HashDependsOnType,
+    /// LV2: a row that gets another key keeps its references, and its large values are not copied.
+    NewKeyKeepsReference,
+    /// LV4: a writer that drops a reference does not delete its large value.
+    LargeValueNotDeleted,
+    /// LV5: a leaseholder deletes a row with references, or assigns to their columns. Their values stay behind.
+    LeaseholderDropsReference,
 }

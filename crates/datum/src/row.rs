@@ -9,6 +9,8 @@
 //! value   01 · n · n entries of key columns · entries of value columns, by id
 //! ```
 //!
+//! The first byte is 02 if one of the entries refers to a value that lies [apart].
+//!
 //! Entries are those of [`crate::codec`], with the distance to the last position or id in the header. The value also
 //! contains key columns that the key lacks (the rest of a unique index) or that it stores incompletely (the display
 //! scale of numeric, the sign of -0, the parts of an interval).
@@ -24,10 +26,12 @@ use crate::regions::{RegionSet, in_region};
 use crate::shards::{Shards, stored_hash};
 use crate::types::Type;
 use crate::value::Datum;
-use crate::{Interval, Jsonb, codec, key};
+use crate::{Interval, Jsonb, apart, codec, key};
 
-/// The first byte of every value. Other versions are refused.
-const FORMAT_VERSION: u8 = 1;
+/// The first byte of a value. Unknown versions are refused.
+pub(crate) const FORMAT_VERSION: u8 = 1;
+/// That of a row with [references](apart). Since cluster version 9.
+pub(crate) const FORMAT_WITH_REFERENCES: u8 = 2;
 
 /// A column inside a key.
 #[derive(Clone, Debug)]
@@ -328,13 +332,27 @@ impl RowLayout {
 
     /// Appends the value of a row.
     pub fn encode_value_into(&self, row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
+        self.put_value(row, false, out)
+    }
+
+    /// The same for a row of the primary index that keeps its key. Only that may have a [`Datum::Apart`] (LV2).
+    pub fn encode_update_into(&self, row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
+        self.put_value(row, true, out)
+    }
+
+    fn put_value(&self, row: &[Datum], keeps_references: bool, out: &mut Vec<u8>) -> Result<()> {
         let in_key = self.columns_in_key(row);
-        let rest_of_key = self.key[in_key..].iter().map(|column| (column.ordinal, column.ty));
-        let in_value = self.value.iter().map(|column| (column.ordinal, column.ty));
-        for (ordinal, ty) in rest_of_key.chain(in_value) {
-            check_type(&row[ordinal as usize], ty)?;
+        for column in &self.key[in_key..] {
+            check_type(&row[column.ordinal as usize], column.ty)?;
         }
-        out.push(FORMAT_VERSION);
+        let mut format = FORMAT_VERSION;
+        for column in &self.value {
+            match &row[column.ordinal as usize] {
+                Datum::Apart(_) if keeps_references => format = FORMAT_WITH_REFERENCES,
+                datum => check_type(datum, column.ty)?,
+            }
+        }
+        out.push(format);
         let kept = |(position, column): &(usize, &KeyColumn)| {
             *position >= in_key || column.loses(&row[column.ordinal as usize])
         };
@@ -428,6 +446,7 @@ pub fn has_entry(value: &[u8], id: u32) -> bool {
 fn check_type(datum: &Datum, ty: Type) -> Result<()> {
     match datum.is_of(ty) {
         true => Ok(()),
+        false if matches!(datum, Datum::Apart(_)) => Err(apart::not_fetched()),
         false => Err(Error::internal(format!("a value is not of its column's type {}", ty.pg_name()))),
     }
 }
@@ -495,7 +514,10 @@ struct KeyStep {
 }
 
 #[cold]
-fn unreadable_value(error: DecodeError) -> Error {
+pub(crate) fn unreadable_value(error: DecodeError) -> Error {
+    if error.0 == apart::NOT_FETCHED {
+        return apart::not_fetched();
+    }
     let message = format!("the value of a row cannot be read: {}", error.0);
     with_repair_hint(Error::new(sqlstate::DATA_CORRUPTED, message))
 }
@@ -542,6 +564,11 @@ impl Decoder {
         self.decode_value(value, row).map_err(unreadable_value)
     }
 
+    /// Whether it reads the value column with this id.
+    pub fn needs_column(&self, id: u32) -> bool {
+        self.value.binary_search_by_key(&id, |column| column.id).is_ok()
+    }
+
     /// Whether it reads the key of a row.
     #[inline]
     pub fn needs_key(&self) -> bool {
@@ -584,7 +611,7 @@ impl Decoder {
     ) -> std::result::Result<&'v [u8], DecodeError> {
         let mut input = value;
         match base::encoding::take_u8(&mut input)? {
-            FORMAT_VERSION => {}
+            FORMAT_VERSION | FORMAT_WITH_REFERENCES => {}
             _ => return Err(DecodeError("unknown format version")),
         }
         let mut position = 0usize;
@@ -637,7 +664,7 @@ impl EntryCursor {
     /// At the first value column of the value `bytes[at..end]`. `None` if that is invalid.
     #[inline(always)]
     pub fn new(bytes: &[u8], at: usize, end: usize) -> Option<EntryCursor> {
-        let [FORMAT_VERSION, rest @ ..] = bytes.get(at..end)? else { return None };
+        let [FORMAT_VERSION | FORMAT_WITH_REFERENCES, rest @ ..] = bytes.get(at..end)? else { return None };
         let mut rest = rest;
         for _ in 0..codec::take_varint(&mut rest).ok()? {
             rest = rest.get(codec::measure_entry(rest, 0).ok()?.1..)?;

@@ -74,6 +74,9 @@ pub enum Datum {
     Array(Arc<Array>),
     /// A row value.
     Record(Arc<Record>),
+    /// A large value that was not fetched. It only passes from the scan of an UPDATE or DELETE to the writer of its
+    /// row, and no expression sees it.
+    Apart(crate::apart::Reference),
 }
 
 const _: () = assert!(std::mem::size_of::<Datum>() == 24);
@@ -222,6 +225,7 @@ impl Datum {
             Datum::Record(record) => {
                 ty == Type::Record || record.composite.is_some_and(|of| ty == Type::Composite(of))
             }
+            Datum::Apart(_) => false,
         }
     }
 
@@ -339,6 +343,7 @@ impl Datum {
             (Jsonb(a), Jsonb(b)) => a.cmp(b),
             (Array(a), Array(b)) => compare_arrays(a, b),
             (Record(a), Record(b)) => compare_slices(&a.fields, &b.fields),
+            (Apart(a), Apart(b)) => a.cmp(b),
             (Float4(_) | Float8(_), Float4(_) | Float8(_)) => {
                 compare_f64(self.as_f64().unwrap_or_default(), other.as_f64().unwrap_or_default())
             }
@@ -375,6 +380,7 @@ impl Datum {
             Interval(i) => i.hash(state),
             Uuid(u) => state.write(u),
             Jsonb(j) => j.hash(state),
+            Apart(reference) => state.write_u64(reference.hash),
             Array(a) => {
                 state.write_usize(a.items.len());
                 a.items.iter().for_each(|item| item.hash_into(state));
@@ -475,6 +481,7 @@ impl Datum {
             Array(_) => 16,
             Record(_) => 17,
             Null => 18,
+            Apart(_) => 19,
         }
     }
 }

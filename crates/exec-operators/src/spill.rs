@@ -107,6 +107,7 @@ fn put(datum: &Datum, out: &mut Vec<u8>) -> Result<()> {
             out.extend_from_slice(&i.micros.to_le_bytes());
         }
         Datum::Uuid(u) => fixed(16, u, out),
+        Datum::Apart(reference) => fixed(41, &reference.to_bytes(), out),
         Datum::Json(s) => put_bytes(17, s.as_bytes(), out),
         Datum::Jsonb(_) => {
             let mut bytes = Vec::new();
@@ -178,6 +179,7 @@ fn take(bytes: &mut &[u8]) -> Result<Datum> {
             micros: i64::from_le_bytes(take_n(bytes)?),
         }),
         16 => Datum::Uuid(take_n(bytes)?),
+        41 => Datum::Apart(datum::apart::Reference::from_bytes(take_n(bytes)?)),
         17 => Datum::Json(take_text(bytes)?.as_str().into()),
         18 => datum::binary::from_binary(take_bytes(bytes)?, Type::Jsonb)?,
         19 => Datum::Oid(u32::from_le_bytes(take_n(bytes)?)),

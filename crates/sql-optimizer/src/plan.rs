@@ -279,6 +279,9 @@ pub struct Scan {
     pub skips_locked: bool,
     /// Its rows are only deleted. So it may return NULL for the columns that no key of an index depends on.
     pub keys_only: bool,
+    /// Positions in `table.columns` of the columns that only go to the writer of the row. Their large values are not
+    /// fetched: see [`datum::apart::Part::Carried`].
+    pub carried: Vec<usize>,
     /// What is tried before the index and the bounds are read.
     pub search: Option<Box<KeySearch>>,
     /// Set if its reader probably stops before its end.

@@ -8,6 +8,7 @@ mod extended_statistics;
 mod extension;
 mod index_method;
 mod inheritance;
+mod large_values;
 mod membership;
 mod not_null;
 mod objects;

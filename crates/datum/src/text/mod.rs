@@ -149,6 +149,8 @@ pub fn to_text(datum: &Datum, ty: Type, settings: &FormatSettings, out: &mut Vec
         }
         Datum::Array(array) => array::write(array, settings, out),
         Datum::Record(record) => array::write_record(record, settings, out),
+        // Only the row in a violation can have one. The writer then fetches it, and makes the error again.
+        Datum::Apart(_) => out.extend_from_slice(b"..."),
     }
 }
 

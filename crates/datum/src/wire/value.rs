@@ -148,6 +148,8 @@ impl Wire for ColumnType {
 
 const NULL: u8 = 0;
 const PACKED: u8 = 20;
+/// No node reads this kind.
+const REFUSED: u8 = 199;
 const ITEMS: u8 = 200;
 const RECORD: u8 = 201;
 const COMPOSITE_VALUE: u8 = 202;
@@ -178,6 +180,7 @@ fn kind(datum: &Datum) -> Option<u8> {
         Datum::Jsonb(_) => 18,
         Datum::Oid(_) => 19,
         Datum::Packed(..) => PACKED,
+        Datum::Apart(_) => REFUSED,
         Datum::Array(_) | Datum::Record(_) => return None,
     })
 }

@@ -389,7 +389,7 @@ fn unknown_versions_are_refused() {
     let layout = layout(&[(1, Type::Int4, Datum::Null)]);
     let row = [Datum::Int8(1), Datum::Int4(2)];
     let (key, mut value) = (layout.encode_key(&row).unwrap(), layout.encode_value(&row).unwrap());
-    value[0] = 2;
+    value[0] = 3;
     let mut out = Vec::new();
     let error = layout.decoder(None).decode(&key, &value, &mut out).unwrap_err();
     assert_eq!(error.code(), "XX001");

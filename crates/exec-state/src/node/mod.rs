@@ -434,6 +434,11 @@ impl Node {
         })
     }
 
+    /// Whether writers store large values [apart](datum::apart). Those that lie apart are read and deleted in any case.
+    pub fn stores_values_apart(&self) -> bool {
+        self.version.is_active(Version::RELEASE_0_6)
+    }
+
     /// A process id for work without a client. Those of clients are not negative.
     pub fn background_pid(&self) -> i32 {
         (self.env.rng().next_u64() as i32) | i32::MIN

@@ -176,6 +176,7 @@ pub(crate) fn natural_type(value: &Datum) -> Type {
         Datum::Json(_) => Type::Json,
         Datum::Jsonb(_) => Type::Jsonb,
         Datum::Oid(_) => Type::Oid,
+        Datum::Apart(_) => Type::Unknown,
         Datum::Array(a) => a.element.array_of().unwrap_or(Type::Text),
         Datum::Record(record) => record.composite.map_or(Type::Record, Type::Composite),
     }

@@ -546,6 +546,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             skips_locked: *skips_locked,
             search,
             keys_only: false,
+            carried: Vec::new(),
             early_end: path.early_end,
             pace: Pace::Pure,
             relation: self.tree.unwrap_or_else(|| self.planner.relation(table.id, cols)),

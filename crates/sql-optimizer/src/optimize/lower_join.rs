@@ -369,6 +369,7 @@ impl Lowering<'_, '_> {
             skips_locked: *skips_locked,
             search: None,
             keys_only: false,
+            carried: Vec::new(),
             early_end: None,
             pace: Pace::Pure,
             relation: self.planner.relation(table.id, cols),
