@@ -17,6 +17,7 @@ mod counter;
 mod ddl;
 mod ddl_objects;
 mod deadlocks;
+mod documents;
 mod export;
 mod history;
 mod levels;
@@ -150,6 +151,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("shard-reads", |seed| seed % 59 == 37 && seed % 7 != 6, || Box::new(shard_reads::ShardReads)),
     ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
     ("sequence-order", |seed| seed % 83 % 13 == 11, || Box::new(sequence_order::SequenceOrder::default())),
+    ("documents", |seed| seed % 73 % 11 == 7, || Box::new(documents::Documents::default())),
     // These give the run regions, so they run only if they are named.
     ("region-residency", |_| false, || Box::new(region_goals::RegionGoals::new(true))),
     ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),

@@ -9,7 +9,7 @@ use crate::session::{Failure, Rows, Session};
 use crate::workload::decimal;
 
 /// Tables of other workloads. A copy of one with foreign keys would restrict its workload.
-const FOREIGN: [&str; 4] = ["accounts", "changing", "elements", "tickets"];
+const FOREIGN: [&str; 5] = ["accounts", "changing", "documents", "elements", "tickets"];
 
 /// The database at a moment.
 pub struct Record {
@@ -25,9 +25,9 @@ impl Record {
         // The clock of this node may not have reached the end of a backup.
         ask(session, &format!("BEGIN AS OF SYSTEM TIME {}", decimal(moment)), &["22023"]).await?;
         let mut record = Record { moment, indexes: indexes(session).await?, rows: BTreeMap::new() };
-        for (names, count) in [(tables::NAMES, 2), (FOREIGN, 1)] {
+        for (names, count) in [(&tables::NAMES[..], 2), (&FOREIGN[..], 1)] {
             let mut names: Vec<&str> =
-                names.into_iter().filter(|name| record.indexes.contains_key(*name)).collect();
+                names.iter().copied().filter(|name| record.indexes.contains_key(*name)).collect();
             for _ in 0..names.len().min(count) {
                 let table = names.remove(session.rng.below(names.len() as u64) as usize);
                 record.rows.insert(table, rows(session, table).await?);
