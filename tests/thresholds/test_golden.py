@@ -5,6 +5,8 @@ import zlib
 
 import pytest
 
+import harness
+
 from . import registry, sessions
 from .suites import PARTS
 from .transcripts import difference, without_plans
@@ -23,6 +25,9 @@ OWN_PINS = {
     # A row can take the unique key of a later row only if both are in one batch.
     "referential_actions": "sql.batch_*=default,sql.scan_page_bytes=default,sql.nested_loop_pairs=default,pushdown.*=default",
 }
+# These have most ways to write a row.
+WRITERS = ["basics", "copy", "current_of", "cursors", "indexes", "materialized_views", "merge", "partitions", "referential_actions",
+           "returned_rows", "triggers", "unique_keys"]
 HAS_SHARDS = "test.forced_shard_count" in os.environ.get(registry.PINS, "")
 # These sessions rely on scans that return rows in the order of their keys without ORDER BY.
 KEY_ORDER = ["copy", "dependencies_by_hand", "effects", "functions_sql", "indexes", "inheritance", "records",
@@ -81,6 +86,23 @@ def test_some_sessions_with_all_tables_in_shards(cluster, bug):
         node.sql(f'CREATE DATABASE "{name}"')
         diff += play(node.url(name), name, has_shards=True)
     assert bool(diff) == bool(bug), diff
+
+
+@pytest.fixture(scope="module")
+def node_with_tiny_values():
+    with harness.cluster(1, secure=True, env=registry.draw(SEED, "*=default", "sql.large_value_bytes=8")) as nodes:
+        harness.eventually(lambda: nodes[0].metrics()["holdfast_cluster_version"] >= 9)
+        yield nodes
+
+
+@pytest.mark.parametrize("name", [name if name in WRITERS else pytest.param(name, marks=pytest.mark.long) for name in SMALL])
+def test_session_with_nearly_all_values_apart(node_with_tiny_values, name):
+    """The check finds the values that a writer has left behind (LV4), which no answer shows."""
+    [node] = node_with_tiny_values
+    with sessions.empty_database(node_with_tiny_values, node, name) as url:
+        assert play(url, name, has_shards=False) == ""
+        status, said = harness.holdfast("debug", "check", "--only", "indexes", "--rpc-addr", node.rpc_addr, *node.certs.flags)
+        assert status == 0, said
 
 
 @pytest.mark.parametrize("name", chosen_sessions())
