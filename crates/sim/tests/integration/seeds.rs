@@ -52,6 +52,13 @@ fn sw1_old_versions_are_swept_beside_the_clients() {
     assert!(output.contains("a random sweep has moved old versions"), "{output}");
 }
 
+/// Seed 12 begins at the version of the last release.
+#[test]
+fn lv1_to_lv6_rows_keep_their_large_values_under_faults() {
+    let options = ["--workloads", "documents,backup", "--pin", "sql.large_value_bytes=64"];
+    all_succeed(["1", "12"].into_iter().map(|seed| (seed.to_owned(), options.to_vec())));
+}
+
 #[test]
 fn fs4_an_upgrade_by_a_full_stop_ends_in_spite_of_power_cuts() {
     all_succeed((0..3).map(|seed| (seed.to_string(), vec!["--full-stop"])));
