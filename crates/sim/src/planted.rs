@@ -106,18 +106,26 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("step-ignores-cancellation", "--faults isolation --workloads bank,queue --raft-log-bytes 1000", || {
         storage(storage::planted::Bug::StepIgnoresCancellation)
     }),
-    ("new-key-keeps-reference", "--faults hand-over --workloads documents --pin sql.large_value_bytes=64", || {
-        datum(datum::planted::Bug::NewKeyKeepsReference)
-    }),
-    ("large-value-from-latest", "--faults hand-over --workloads documents --pin sql.large_value_bytes=64", || {
-        txn(txn::planted::Bug::LargeValueFromLatest)
-    }),
-    ("large-value-not-deleted", "--faults hand-over --workloads documents --pin sql.large_value_bytes=64", || {
-        datum(datum::planted::Bug::LargeValueNotDeleted)
-    }),
-    ("leaseholder-drops-reference", "--faults hand-over --workloads documents --pin sql.large_value_bytes=64", || {
-        datum(datum::planted::Bug::LeaseholderDropsReference)
-    }),
+    (
+        "new-key-keeps-reference",
+        "--faults hand-over --workloads documents --pin sql.large_value_bytes=64",
+        || datum(datum::planted::Bug::NewKeyKeepsReference),
+    ),
+    (
+        "large-value-from-latest",
+        "--faults hand-over --workloads documents --pin sql.large_value_bytes=64",
+        || txn(txn::planted::Bug::LargeValueFromLatest),
+    ),
+    (
+        "large-value-not-deleted",
+        "--faults hand-over --workloads documents --pin sql.large_value_bytes=64",
+        || datum(datum::planted::Bug::LargeValueNotDeleted),
+    ),
+    (
+        "leaseholder-drops-reference",
+        "--faults hand-over --workloads documents --pin sql.large_value_bytes=64",
+        || datum(datum::planted::Bug::LeaseholderDropsReference),
+    ),
     ("ignore-gc-threshold", "--workloads bank", || range(range::planted::Bug::IgnoreGcThreshold)),
     ("export-skips-old-intents", "--faults slow-apply --workloads export,bulk", || {
         range(range::planted::Bug::ExportSkipsOldIntents)

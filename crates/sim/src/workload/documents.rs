@@ -130,7 +130,8 @@ async fn change_schema(session: &Session) -> Result<(), Failure> {
 }
 
 async fn read_past(session: &Session) -> Result<(), Failure> {
-    let sql = format!("SELECT {COLUMNS} FROM documents AS OF SYSTEM TIME '-{}ms'", 1 + session.rng.below(6_000));
+    let sql =
+        format!("SELECT {COLUMNS} FROM documents AS OF SYSTEM TIME '-{}ms'", 1 + session.rng.below(6_000));
     // The table may be younger.
     check_rows(&ask(session, &sql, &["22023", "42P01"]).await?).map_err(Failure::Wrong)
 }
@@ -141,7 +142,8 @@ impl Documents {
         let number = self.last_number.get().to_string();
         let new = text_of(&number);
         let key = rng.below(KEYS);
-        let rows = if rng.below(3) == 0 { format!("k BETWEEN {key} AND {key} + 2") } else { format!("k = {key}") };
+        let rows =
+            if rng.below(3) == 0 { format!("k BETWEEN {key} AND {key} + 2") } else { format!("k = {key}") };
         let update = |set: &str| format!("UPDATE documents SET {set} WHERE {rows}");
         let insert = format!("INSERT INTO documents VALUES ({key}, 0, {number}, {new}, {number}, {new})");
         let sql = match rng.below(12) {
@@ -223,7 +225,10 @@ impl Workload for Documents {
     }
 
     fn final_statements(&self) -> Vec<String> {
-        vec!["UPDATE documents SET hits = hits".to_owned(), format!("SELECT {COLUMNS} FROM documents ORDER BY k")]
+        vec![
+            "UPDATE documents SET hits = hits".to_owned(),
+            format!("SELECT {COLUMNS} FROM documents ORDER BY k"),
+        ]
     }
 
     fn check(&self, answers: &[Rows]) -> Result<(), String> {
