@@ -4,6 +4,7 @@
 mod batches;
 mod colocated;
 mod joins;
+mod precheck;
 mod runner;
 mod stages;
 mod top;
@@ -17,6 +18,7 @@ use datum::value::Datum;
 pub use self::batches::{BatchRunner, KeyUnpacker, Limits};
 pub use self::colocated::{ColocatedJoin, ColocatedRunner, ColocatedScan};
 pub use self::joins::{FAN_OUT_MAX, JoinCounts, Joins, Probe, ProbeKind, STEPS_MAX, Step};
+pub use self::precheck::Precheck;
 pub use self::runner::ProgramRunner;
 pub use self::stages::{Stage, StageBudget, WindowStage};
 pub use self::top::{Rank, Ranking, TopN, sort_order};
@@ -53,13 +55,17 @@ pub enum Output {
     /// Several scans take the place of the program's own. Only in a batch, and since cluster version 7.
     Colocated(Arc<ColocatedJoin>),
     /// The stored key and value, as two `bytea`, of about so many in 2<sup>32</sup> rows. A hash of the key chooses them,
-    /// so equal tables give equal samples. Since cluster version 7.
+    /// so equal tables give equal samples. Since cluster version 7. A row also counts as passed if the filter needs one of
+    /// its [large values](datum::apart), or fails with an error.
     Sample(u32),
     /// Like [`Output::Rows`], but only for the first rows in an order. Since cluster version 7.
     Top(Vec<Expr>, Arc<TopN>),
 }
 
 impl Output {
+    /// With this share, [`Output::Sample`] has all rows.
+    pub const SHARE_OF_ALL: u32 = u32::MAX;
+
     /// What comes out in the end: rows or partial states.
     pub fn after_joins(&self) -> &Output {
         if let Output::Joined(joins) = self { &joins.output } else { self }

@@ -117,7 +117,7 @@ impl Group {
         };
         match rows {
             ScanRows::Program(entries) => proto::row_keys(table, entries),
-            ScanRows::Raw(stored) => match run_program(program, stored, 0) {
+            ScanRows::Raw(stored) => match run_program(program, stored, 0, |_| {}) {
                 Ok((entries, _)) => proto::row_keys(table, &entries),
                 Err(_) => Vec::new(),
             },

@@ -16,6 +16,7 @@ pub(crate) struct Metrics {
     pub refreshes_failed: Counter,
     pub statement_restarts: Counter,
     pub batches: Counter,
+    pub large_values_read: Counter,
     pub pushes: Counter,
     pub promises: Counter,
     pub recovered_committed: Counter,
@@ -71,6 +72,11 @@ impl Metrics {
                 "Statements that ran again at a new snapshot under READ COMMITTED.",
             ),
             batches: registry.counter("txn_read_batch_total", &[], "Batches of reads that were sent ahead."),
+            large_values_read: registry.counter(
+                "txn_large_values_read_total",
+                &[],
+                "Large values that were fetched for their rows.",
+            ),
             pushes: registry.counter(
                 "txn_push_total",
                 &[],

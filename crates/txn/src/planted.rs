@@ -69,4 +69,6 @@ base::planted_bugs! {
     LastUpdaterWins,
     /// Against K3a: a transaction without writes does not check its row locks.
     HoldsUnchecked,
+    /// Against LV3: a large value is read at the latest commits, and not in the snapshot that gave its row.
+    LargeValueFromLatest,
 }

@@ -4,15 +4,19 @@
 //! as of the statement. A program then runs here, over the merged rows, and not at the leaseholder. What each page
 //! has read goes into the read set: with a limit, up to and including the last row.
 
+mod large_values;
+
 use std::sync::Arc;
 
 use base::{Key, Span};
 use bytes::Bytes;
-use datum::{Batch, RowLayout};
+use datum::{Batch, RowLayout, apart};
 use proto::{BoxFuture, GuardKind, LockOptions, ScanRows};
 use sql_eval::Program;
 use sql_eval::program::{Output, ProgramRunner};
 
+use self::large_values::ValueScan;
+pub use self::large_values::stored_rows;
 use crate::buffer::{OwnWrites, Sequence};
 use crate::error::Error;
 use crate::read::unexpected;
@@ -60,6 +64,8 @@ pub struct ScanOptions {
     /// The program returns primary keys of a table with this layout, and the reader will get their rows without a lock.
     /// They are read ahead with each page.
     pub table: Option<Arc<RowLayout>>,
+    /// The ordinals of the columns for which the program gets the references to large values, and not the values.
+    pub carried: Option<Arc<[usize]>>,
 }
 
 /// The request for one page of a scan, without its snapshot.
@@ -114,6 +120,8 @@ pub struct ScanStream {
     /// See [`ScanStream::last_examined`].
     last_examined: u64,
     has_begun: bool,
+    /// Set once its program has needed a large value.
+    value_scan: Option<Arc<ValueScan>>,
 }
 
 impl Transaction {
@@ -131,6 +139,7 @@ impl Transaction {
             upto,
             last_examined: 0,
             has_begun: false,
+            value_scan: None,
             options,
         }
     }
@@ -226,6 +235,7 @@ impl ScanStream {
     /// Changes the program for the next pages.
     pub fn set_program(&mut self, program: Arc<Program>) {
         self.options.program = Some(program);
+        self.value_scan = None;
     }
 
     /// The next pages ask one range after the other, as they do under any row limit.
@@ -252,44 +262,21 @@ impl ScanStream {
         if !txn.deferred.is_empty() {
             txn.settle_span(&span, self.upto).await?;
         }
-        let mut page = txn.page_of(&span, &self.options, self.rows_left, self.page_rows);
-        page.is_first = !std::mem::replace(&mut self.has_begun, true);
-        let PageRead { reverse, byte_limit, is_raw: own, .. } = page;
-        let has_program = page.sent_program().is_some();
-        self.page_rows = self
-            .page_rows
-            .and_then(|rows| rows.checked_mul(PAGE_GROWTH))
-            .filter(|rows| *rows <= PAGE_ROWS_MAX.get());
-        let lock = self.options.lock;
-        if lock.is_some() {
-            txn.check_lockable()?;
-            txn.note_locks([span.start.clone()]).await;
-        }
-        let found = txn.read_page(page, lock).await?;
-        self.last_examined = found.examined;
-        let mut resume = found.resume.filter(|left| !left.is_empty());
-        if resume.as_ref().is_some_and(|left| !span.contains_span(left)) {
-            return Err(unexpected("scan"));
-        }
-        let rows = match found.rows {
-            ScanRows::Raw(stored) => {
-                if lock.is_some() {
-                    txn.note_locks(stored.iter().map(|(key, _)| key.clone())).await;
-                }
-                if own {
-                    let examined = examined(&span, resume.as_ref(), reverse);
-                    let merged = merge(txn, &examined, reverse, self.upto, stored, byte_limit)?;
-                    if let Some(last) = merged.cut_after {
-                        resume = Some(rest(&span, &last, reverse));
-                    }
-                    self.finish_merged(&span, &mut resume, merged.rows)?
-                } else {
-                    ScanRows::Raw(stored)
-                }
+        let page_rows = self.page_rows;
+        let (rows, mut resume) = loop {
+            if let Some(scan) = self.value_scan.clone() {
+                break self.read_with_values(txn, &span, scan).await?;
             }
-            ScanRows::Program(batch) if has_program => ScanRows::Program(batch),
-            ScanRows::Program(_) => return Err(unexpected("scan without a program")),
+            match (self.read(txn, &span).await, &self.options.program) {
+                (Err(Error::User(error)), Some(program)) if apart::is_not_fetched(&error) => {
+                    let carried = self.options.carried.as_deref().unwrap_or_default();
+                    self.value_scan = Some(Arc::new(ValueScan::new(program, carried)?));
+                    self.page_rows = [page_rows, self.rows_left].into_iter().flatten().min();
+                }
+                (read, _) => break read?,
+            }
         };
+        let reverse = self.options.reverse;
         if !self.options.untracked {
             let guard = match self.options.unmatched.as_ref().or(self.options.program.as_ref()) {
                 _ if self.options.plain => None,
@@ -324,6 +311,49 @@ impl ScanStream {
         Ok(Some(rows))
     }
 
+    /// The rows of the next page, and what is left of the span. The caller records the read.
+    async fn read(&mut self, txn: &mut Transaction, span: &Span) -> Result<(ScanRows, Option<Span>), Error> {
+        let mut page = txn.page_of(span, &self.options, self.rows_left, self.page_rows);
+        page.is_first = !std::mem::replace(&mut self.has_begun, true);
+        let PageRead { reverse, byte_limit, is_raw: own, .. } = page;
+        let has_program = page.sent_program().is_some();
+        self.page_rows = self
+            .page_rows
+            .and_then(|rows| rows.checked_mul(PAGE_GROWTH))
+            .filter(|rows| *rows <= PAGE_ROWS_MAX.get());
+        let lock = self.options.lock;
+        if lock.is_some() {
+            txn.check_lockable()?;
+            txn.note_locks([span.start.clone()]).await;
+        }
+        let found = txn.read_page(page, lock).await?;
+        self.last_examined = found.examined;
+        let mut resume = found.resume.filter(|left| !left.is_empty());
+        if resume.as_ref().is_some_and(|left| !span.contains_span(left)) {
+            return Err(unexpected("scan"));
+        }
+        let rows = match found.rows {
+            ScanRows::Raw(stored) => {
+                if lock.is_some() {
+                    txn.note_locks(stored.iter().map(|(key, _)| key.clone())).await;
+                }
+                if own {
+                    let examined = examined(span, resume.as_ref(), reverse);
+                    let merged = merge(txn, &examined, reverse, self.upto, stored, byte_limit)?;
+                    if let Some(last) = merged.cut_after {
+                        resume = Some(rest(span, &last, reverse));
+                    }
+                    self.finish_merged(span, &mut resume, merged.rows)?
+                } else {
+                    ScanRows::Raw(stored)
+                }
+            }
+            ScanRows::Program(batch) if has_program => ScanRows::Program(batch),
+            ScanRows::Program(_) => return Err(unexpected("scan without a program")),
+        };
+        Ok((rows, resume))
+    }
+
     /// Applies the row limit and the program to merged rows. If rows are left over, `resume` moves back to just after
     /// the last row used.
     fn finish_merged(
@@ -345,7 +375,7 @@ impl ScanStream {
             return Ok(ScanRows::Raw(rows));
         };
         let limit = self.rows_left.unwrap_or(0);
-        let (batch, used) = run_program(program, &rows, limit)?;
+        let (batch, used) = run_program(program, &rows, limit, |_| {})?;
         self.last_examined = used as u64;
         if used < rows.len()
             && let Some((last, _)) = used.checked_sub(1).and_then(|i| rows.get(i))
@@ -426,17 +456,22 @@ fn merge(
 }
 
 /// Runs a program over merged rows, with the code that leaseholders use. Returns the output, and how many rows were
-/// used. `limit` bounds the rows of the output (0 = no limit; for aggregates: the rows of the input).
+/// used. `limit` bounds the rows of the output (0 = no limit; for aggregates: the rows of the input). `on_passed`
+/// gets the key of each row that passes the filter.
 pub(crate) fn run_program(
     program: &Arc<Program>,
     rows: &[(Key, Bytes)],
     limit: u64,
+    mut on_passed: impl FnMut(&Key),
 ) -> Result<(Batch, usize), Error> {
     let mut runner = ProgramRunner::new(program.clone()).map_err(Error::User)?;
-    let (mut used, mut taken) = (0, 0);
+    let (mut used, mut taken) = (0, 0_u64);
     for (key, value) in rows {
         used += 1;
-        taken += u64::from(runner.push(key.as_bytes(), value).map_err(Error::User)?);
+        if runner.push(key.as_bytes(), value).map_err(Error::User)? {
+            taken += 1;
+            on_passed(key);
+        }
         if (limit > 0 && taken >= limit)
             || (has_joins(program) && runner.bytes() >= JOINED_OUTPUT_BYTES.get())
         {

@@ -43,8 +43,8 @@ const TURN_WAIT_MAX: Duration = Duration::from_secs(30);
 const PART_DIVISOR: usize = 8;
 
 base::threshold! {
-    /// The size that each part aims at when a read of many keys is divided.
-    PART_BYTES: usize = 8 << 20, Bytes "txn.read_part_bytes", drawn 128..=(16 << 10);
+    /// The size that each part aims at when a read of many keys, or a fetch of large values, is divided.
+    pub(crate) PART_BYTES: usize = 8 << 20, Bytes "txn.read_part_bytes", drawn 128..=(16 << 10);
 }
 
 /// Tells the lowest memory limit among the nodes of the cluster, if any has one.

@@ -7,6 +7,7 @@ mod access;
 mod checks;
 mod cursor_rows;
 mod deferred;
+mod large_values;
 mod move_notes;
 mod postponed;
 mod row_identity;

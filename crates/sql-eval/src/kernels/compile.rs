@@ -57,7 +57,7 @@ pub(super) struct Mark {
 }
 
 /// The conditions that [`Expr::eval_bool`] tests one after the other, until one is not true.
-pub(super) fn conjuncts(condition: &Expr) -> Vec<&Expr> {
+pub(crate) fn conjuncts(condition: &Expr) -> Vec<&Expr> {
     let (mut found, mut pending) = (Vec::new(), vec![condition]);
     while let Some(expr) = pending.pop() {
         match expr {

@@ -35,6 +35,7 @@ use datum::row::Decoder;
 use self::column::Frame;
 pub(crate) use self::column::{BATCH_ROWS, Kind, Selection};
 use self::compile::Compiler;
+pub(crate) use self::compile::conjuncts;
 use self::groups::GroupKernels;
 use self::key_filters::KeyStages;
 use self::load::{Loader, Loads};
@@ -191,7 +192,7 @@ fn is_without_kernels(stages: &[Stage], has_groups: bool) -> bool {
 /// The stages of the filter. All conditions from the first to the last one without kernels form one stage, so that it
 /// decodes a document or an array once.
 fn stages(compiler: &mut Compiler<'_>, program: &Program) -> Vec<Stage> {
-    let conditions = program.filter.as_ref().map(compile::conjuncts).unwrap_or_default();
+    let conditions = program.filter.as_ref().map(conjuncts).unwrap_or_default();
     let mut stages = Vec::new();
     // The conditions of that stage, and the state of the compiler before them.
     let mut by_row = None;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use datum::apart;
 use datum::batch::Batch;
 use datum::error::{Error, Result};
 use datum::row::Decoder;
@@ -9,7 +10,7 @@ use datum::value::Datum;
 
 use super::joins::JoinRunner;
 use super::top::TopRows;
-use super::{Output, Program};
+use super::{Output, Precheck, Program};
 use crate::expr::{EvalContext, Expr};
 use crate::grouping::Grouping;
 use crate::kernels::Kind;
@@ -25,6 +26,8 @@ pub struct ProgramRunner {
     /// Each row is decoded over the last one.
     row: Vec<Datum>,
     joins: Option<Box<JoinRunner>>,
+    /// Set once the filter has met a reference to a large value.
+    precheck: Option<Box<Precheck>>,
     sink: Sink,
 }
 
@@ -101,7 +104,14 @@ impl ProgramRunner {
         let width = joins.as_ref().map_or(layout.width as usize, |joins| joins.width);
         let row = if needs_row { vec![Datum::Null; width] } else { Vec::new() };
         let sink = Sink { out, key: Vec::new(), bytes: 0 };
-        Ok(ProgramRunner { program, for_filter, for_output, row, joins, sink })
+        Ok(ProgramRunner { program, for_filter, for_output, row, joins, precheck: None, sink })
+    }
+
+    /// Whether [`ProgramRunner::push`] may decode the column with this id from the value of a row.
+    pub fn needs_column(&self, id: u32) -> bool {
+        self.for_output.needs_column(id)
+            || self.for_filter.as_ref().is_some_and(|decoder| decoder.needs_column(id))
+            || matches!(&self.sink.out, Out::Top(_, for_order) if for_order.needs_column(id))
     }
 
     /// Whether [`ProgramRunner::push`] reads the key of a row.
@@ -117,13 +127,34 @@ impl ProgramRunner {
     /// output or of a group.
     pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<bool> {
         if let (Some(filter), Some(decoder)) = (&self.program.filter, &self.for_filter) {
-            decoder.decode_over(key, value, &mut self.row)?;
-            if !filter.eval_bool(&self.row, &EvalContext::none())? {
-                return Ok(false);
+            let decoded = decoder.decode_over(key, value, &mut self.row);
+            match decoded.and_then(|()| filter.eval_bool(&self.row, &EvalContext::none())) {
+                Ok(true) => {}
+                Ok(false) => return Ok(false),
+                Err(error) => return self.push_untested(key, value, error),
             }
         }
         if self.joins.is_some() {
             return self.join(key, value, true);
+        }
+        self.output(key, value).map(|()| true)
+    }
+
+    /// The filter has given this error. If it is about a large value, the row may fail an earlier condition.
+    ///
+    /// The reader of stored rows tests them again. So it meets an error only if it gets as far as that row.
+    #[cold]
+    fn push_untested(&mut self, key: &[u8], value: &[u8], error: Error) -> Result<bool> {
+        if apart::is_not_fetched(&error) {
+            let Program { layout, filter, .. } = &*self.program;
+            let precheck =
+                self.precheck.get_or_insert_with(|| Box::new(Precheck::new(layout, filter.as_ref())));
+            if !precheck.may_pass(key, value, &EvalContext::none()) {
+                return Ok(false);
+            }
+        }
+        if !matches!(self.sink.out, Out::Sample(..)) {
+            return Err(error);
         }
         self.output(key, value).map(|()| true)
     }
@@ -154,7 +185,7 @@ impl ProgramRunner {
         if let Out::Sample(batch, share) = &mut self.sink.out {
             let columns = key.get(self.program.layout.prefix.len()..).unwrap_or_default();
             // The low bits of this hash choose shards and buckets.
-            if (datum::stored_hash(columns) >> 32) < u64::from(*share) {
+            if *share == Output::SHARE_OF_ALL || (datum::stored_hash(columns) >> 32) < u64::from(*share) {
                 self.sink.bytes += key.len() + value.len() + 2 * size_of::<Datum>();
                 batch.push([Datum::bytea(key), Datum::bytea(value)]);
             }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use bytes::Bytes;
-use datum::{Datum, Result, RowLayout};
+use datum::{Result, RowLayout};
 use proto::ScanRows;
 use sql_eval::Program;
 use sql_eval::program::Output;
@@ -80,14 +80,7 @@ pub(super) fn share_with(rank: u64) -> f64 {
 
 /// The keys and values in a page of a sample, or of a scan without a program.
 pub fn stored_rows(page: ScanRows) -> Result<Vec<(Key, Bytes)>> {
-    let pair = |row: &[Datum]| match row {
-        [Datum::Bytea(key), Datum::Bytea(value)] => Ok((Key::from(&key[..]), Bytes::copy_from_slice(value))),
-        _ => Err(corrupt("a sample has no stored rows")),
-    };
-    match page {
-        ScanRows::Raw(rows) => Ok(rows),
-        ScanRows::Program(batch) => batch.rows().map(pair).collect(),
-    }
+    txn::stored_rows(page).ok_or_else(|| corrupt("a sample has no stored rows"))
 }
 
 async fn size(node: &Node, spans: &[Span]) -> Result<u64> {

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use proto::{BatchAnswer, BatchPage, BoxFuture, LockStrength};
 use sql_eval::program::ColocatedJoin;
 use txn::{
-    DryRunKind, GuardMark, Isolation, OwnWrites, RestartPoint, ScanOptions, SharedChecks, StatementMark,
-    Transaction, WaitRefusal, WideReadRefusal,
+    DryRunKind, GuardMark, Isolation, OwnWrites, Read, RestartPoint, ScanOptions, SharedChecks, StatementMark,
+    Transaction, WaitRefusal, WantedValues, WideReadRefusal,
 };
 
 use crate::transaction::Tx;
@@ -94,6 +94,10 @@ pass_on! {
     fn scan_keys(&mut self, span: Span, options: ScanOptions) -> impl Future<Output = txn::Result<Vec<Key>>>;
     fn join_colocated<'a>(&'a mut self, joins: &'a [Arc<ColocatedJoin>], byte_limit: u64)
         -> BoxFuture<'a, Vec<BatchAnswer<BatchPage>>>;
+    fn fetch_values<'a>(&'a mut self, rows: &'a mut [(Key, Bytes)], wanted: &'a WantedValues, read: Read)
+        -> BoxFuture<'a, txn::Result<()>>;
+    fn fetch_locked_values<'a>(&'a mut self, rows: &'a mut [(Key, Bytes)], wanted: &'a WantedValues)
+        -> BoxFuture<'a, txn::Result<()>>;
     fn taken_since(&mut self, keys: &[Key], own_writes: OwnWrites) -> impl Future<Output = Option<usize>>;
     fn require_snapshot_versions<'a>(&'a mut self, keys: &'a [Key]) -> BoxFuture<'a, txn::Result<()>>;
 
