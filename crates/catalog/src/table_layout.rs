@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use base::Key;
+use datum::row::Decoder;
 use datum::{Datum, Result, RowLayout};
 use sql_eval::Expr;
 
@@ -128,6 +129,12 @@ impl TableLayout {
     /// The key of the row with this primary key. The values are in the order of the key.
     pub fn key_of(&self, values: &[Datum]) -> Result<Key> {
         self.primary.encode_key_prefix(values).map(Key::from)
+    }
+
+    /// Decodes only the primary key of a row, so it needs no large value. The other columns are NULL.
+    pub fn key_decoder(&self) -> Decoder {
+        let is_key = |ordinal: u32| self.primary.key.iter().any(|column| column.ordinal == ordinal);
+        self.primary.decoder_into(self.primary.width as usize, |ordinal| is_key(ordinal).then_some(ordinal))
     }
 
     /// The key of a row.

@@ -112,6 +112,7 @@ impl<'p> Lookup<'p> {
             // Rows are matched by their primary keys, so these are needed even if they are not in the output.
             let needed: Vec<usize> = self.right.output.iter().chain(&layout.key_ordinals).copied().collect();
             let mut fetcher = Fetcher::new(&layout, &needed, filter.as_ref(), None);
+            fetcher.carried = scan::carried(self.right);
             fetcher.search = layout
                 .primary
                 .unique_across()
@@ -185,7 +186,7 @@ impl Open {
             let mut wanted = wanted.collect::<Result<Vec<_>>>()?;
             wanted.sort_unstable();
             wanted.dedup();
-            if let Some(rows) = fetcher.fetch(&wanted, cx).await? {
+            if let Some(rows) = fetcher.fetch(&wanted, filter.as_ref(), cx).await? {
                 cx.counters().scanned(ScanTarget::lookup(plan), wanted.len() as u64, rows.len() as u64);
                 break (rows, count);
             }

@@ -104,6 +104,8 @@ pub struct Pipeline {
     first_rows: Option<u64>,
     target: ScanTarget,
     filter: Option<Expr>,
+    /// See [`Scan::carried`].
+    carried: Option<Arc<[usize]>>,
     key_filters: Vec<ColumnFilter>,
     steps: Vec<Step>,
     /// The output of the last node, over the row of the program.
@@ -185,6 +187,7 @@ impl Pipeline {
             first_rows: scan.first_rows,
             target: ScanTarget::of(scan),
             filter,
+            carried: crate::scan::carried(scan),
             key_filters,
             steps: Vec::new(),
             columns: scan.output.iter().map(|ordinal| Expr::Column(*ordinal as u32, ty(*ordinal))).collect(),

@@ -22,7 +22,7 @@ use base::Key;
 use base::map::{HashMap, HashSet};
 use bytes::Bytes;
 use catalog::TableDescriptor;
-use datum::{Batch, Datum, Result};
+use datum::{Batch, Datum, Result, apart};
 use exec_state::basics::error::not_obtained_in;
 use exec_state::basics::planted::{self, Bug};
 use exec_state::transaction::kv::{ChangedRow, ChangedRows};
@@ -303,8 +303,13 @@ impl<'p> LockNewest<'p> {
         !self.pending.is_empty()
             && self.stale.is_none()
             && (self.is_input_done
-                || are_enough_to_recheck(self.pending.iter().map(|(_, value)| value.len())))
+                || are_enough_to_recheck(self.pending.iter().map(|(_, value)| whole_bytes(value))))
     }
+}
+
+/// The size of a stored row together with its large values.
+pub(crate) fn whole_bytes(value: &[u8]) -> usize {
+    apart::whole_len(value).unwrap_or(value.len())
 }
 
 /// Whether changed rows of these sizes fill a batch.

@@ -8,6 +8,7 @@
 //!                                          primary key
 //! ```
 
+mod large_values;
 mod rescan;
 
 use std::collections::BTreeSet;
@@ -18,7 +19,7 @@ use base::{Key, Span};
 use bytes::Bytes;
 use catalog::{TableDescriptor, TableLayout};
 use datum::row::Decoder;
-use datum::{Batch, Result};
+use datum::{Batch, Result, apart};
 use exec_state::basics::bounds;
 use exec_state::basics::error::{corrupt, not_obtained_in};
 use exec_state::node::hot_rows::{AccessPath, ReadLocking};
@@ -156,6 +157,11 @@ async fn with_moved(
     Ok((!batch.is_empty()).then_some(batch))
 }
 
+/// [`plan::Scan::carried`], if there are such columns.
+pub(crate) fn carried(plan: &plan::Scan) -> Option<Arc<[usize]>> {
+    (!plan.carried.is_empty()).then(|| Arc::from(plan.carried.as_slice()))
+}
+
 enum Source {
     /// The remaining primary keys.
     Points(std::vec::IntoIter<Key>),
@@ -184,6 +190,8 @@ pub(super) struct Open {
     /// Fetched rows, if that filter must see them one by one.
     unfiltered: PendingRows,
     pace: plan::Pace,
+    /// See [`plan::Scan::carried`].
+    carried: Option<Arc<[usize]>>,
     /// From the fetched columns to the output; `None` if they are the same.
     projection: Option<Vec<usize>>,
     /// The scan does not go into the read set.
@@ -267,6 +275,7 @@ impl Open {
                 Fetcher::new(&layout, &plan.output, filter.as_ref(), lock).untracked(plan.skips_locked);
             fetcher.listed_keys = keys.len();
             fetcher.search = search;
+            fetcher.carried = carried(plan);
             return Ok(Open {
                 source: Source::Points(keys.into_iter()),
                 is_spread: false,
@@ -276,6 +285,7 @@ impl Open {
                 residual: filter,
                 unfiltered: PendingRows::default(),
                 pace: plan.pace,
+                carried: None,
                 projection: Some(plan.output.clone()),
                 fetcher: Some(fetcher),
                 unfetched: Vec::new(),
@@ -347,6 +357,7 @@ impl Open {
             untracked: self.untracked,
             plain: self.lock.is_none(),
             table: fetches.then(|| self.layout.primary.clone()),
+            carried: self.carried.clone(),
             ..ScanOptions::default()
         }
     }
@@ -384,7 +395,9 @@ impl Open {
         };
         let (fetched, fetcher, residual, projection) = match split.kept {
             kept if lookup => {
-                let fetcher = Fetcher::new(&layout, &plan.output, kept.as_ref(), lock).untracked(untracked);
+                let mut fetcher =
+                    Fetcher::new(&layout, &plan.output, kept.as_ref(), lock).untracked(untracked);
+                fetcher.carried = carried(plan);
                 (layout.key_ordinals.to_vec(), Some(fetcher), kept, Some(plan.output.clone()))
             }
             None => (plan.output.clone(), None, None, None),
@@ -419,6 +432,7 @@ impl Open {
             residual,
             unfiltered: PendingRows::default(),
             pace: plan.pace,
+            carried: if primary { carried(plan) } else { None },
             projection,
             untracked,
             limit: None,
@@ -500,7 +514,7 @@ impl Open {
                 let Some(fetcher) = self.fetcher.as_mut().filter(|_| !chunk.is_empty()) else {
                     return Ok(None);
                 };
-                let (rows, count) = fetcher.fetch_first(chunk, cx).await?;
+                let (rows, count) = fetcher.fetch_first(chunk, self.residual.as_ref(), cx).await?;
                 keys.by_ref().take(count).for_each(drop);
                 match self.target {
                     // A search has found the keys.
@@ -512,7 +526,8 @@ impl Open {
             Source::Merge(_) => Box::pin(self.fetch_merged(cx)).await,
             Source::Spans { left, stream } => loop {
                 if let Some(fetcher) = self.fetcher.as_mut().filter(|_| !self.unfetched.is_empty()) {
-                    let (rows, count) = fetcher.fetch_first(&self.unfetched, cx).await?;
+                    let (rows, count) =
+                        fetcher.fetch_first(&self.unfetched, self.residual.as_ref(), cx).await?;
                     self.unfetched.drain(..count);
                     cx.counters().fetched(self.target, count);
                     return Ok(Some(rows));
@@ -606,7 +621,7 @@ impl Open {
         let Some(fetcher) = self.fetcher.as_mut().filter(|_| !self.unfetched.is_empty()) else {
             return Ok(Some(Batch::new(self.layout.table.columns.len())));
         };
-        let (rows, count) = fetcher.fetch_first(&self.unfetched, cx).await?;
+        let (rows, count) = fetcher.fetch_first(&self.unfetched, self.residual.as_ref(), cx).await?;
         self.unfetched.drain(..count);
         cx.counters().fetched(self.target, count);
         Ok(Some(rows))
@@ -624,6 +639,8 @@ pub(crate) struct Fetcher {
     listed_keys: usize,
     /// READ COMMITTED: the rows that it has followed to other keys, and locked there.
     moved: Vec<(Key, Bytes)>,
+    /// See [`plan::Scan::carried`].
+    pub carried: Option<Arc<[usize]>>,
     /// How many rows it reads at once.
     pub part: PartSize,
     /// Set if the rows may lie in other regions than their keys say.
@@ -654,6 +671,7 @@ impl Fetcher {
             path,
             listed_keys: 0,
             moved: Vec::new(),
+            carried: None,
             part: PartSize::default(),
         }
     }
@@ -664,10 +682,15 @@ impl Fetcher {
     }
 
     /// The existing rows of the first keys, and the number of these keys. That is all of them, unless the rows are wide.
-    async fn fetch_first(&mut self, keys: &[Key], cx: &mut Cx<'_>) -> Result<(Batch, usize)> {
+    async fn fetch_first(
+        &mut self,
+        keys: &[Key],
+        filter: Option<&Expr>,
+        cx: &mut Cx<'_>,
+    ) -> Result<(Batch, usize)> {
         loop {
             let (count, moved) = (self.part.of(keys.len()), self.moved.len());
-            if let Some(rows) = self.fetch(&keys[..count], cx).await? {
+            if let Some(rows) = self.fetch(&keys[..count], filter, cx).await? {
                 return Ok((rows, count));
             }
             self.moved.truncate(moved);
@@ -676,7 +699,14 @@ impl Fetcher {
 
     /// The existing rows of these keys, in the same order, with all columns. `None` if they are too large to be read at
     /// once: [`Fetcher::part`] then allows fewer keys.
-    pub async fn fetch(&mut self, keys: &[Key], cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+    ///
+    /// The caller applies the filter. Some rows that fail it are left out, so that their large values are not fetched.
+    pub async fn fetch(
+        &mut self,
+        keys: &[Key],
+        filter: Option<&Expr>,
+        cx: &mut Cx<'_>,
+    ) -> Result<Option<Batch>> {
         let Some(mut values) = self.read(keys, keys.len(), cx).await? else { return Ok(None) };
         let rounds = match &self.search {
             Some(search) => search.rounds(keys, &values, cx.node).await,
@@ -688,6 +718,12 @@ impl Fetcher {
                 return Ok(None);
             };
             misses.fill(found, &mut values);
+        }
+        if values.iter().flatten().any(|value| apart::has_references(value))
+            && !self.add_large_values(keys, &mut values, filter, cx).await?
+        {
+            self.part.refused(keys.len());
+            return Ok(None);
         }
         self.part.answered(&values);
         self.decode(keys, &values).map(Some)

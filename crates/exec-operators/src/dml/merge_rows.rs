@@ -16,7 +16,7 @@ use super::RowWriter;
 use super::key_locks::{self, MergeLocks};
 use super::key_set::KeySet;
 use super::merge::merge_action;
-use crate::recheck::{MergeRecheck, PROMPT_RECHECKS_MAX, are_enough_to_recheck, matched_key};
+use crate::recheck::{MergeRecheck, PROMPT_RECHECKS_MAX, are_enough_to_recheck, matched_key, whole_bytes};
 use crate::{Cx, OneByOne, Operator, eval_rows};
 
 type Actions<'p> = VecDeque<&'p MergeAction>;
@@ -73,7 +73,7 @@ impl<'p> MergeRows<'p> {
     ) -> Result<Option<Batch>> {
         loop {
             let values =
-                self.pending.iter().map(|row| row.newest.as_ref().map_or(0, |(_, value)| value.len()));
+                self.pending.iter().map(|row| row.newest.as_ref().map_or(0, |(_, value)| whole_bytes(value)));
             let batch = if !self.pending.is_empty()
                 && (self.is_input_done || !self.is_early && are_enough_to_recheck(values))
             {

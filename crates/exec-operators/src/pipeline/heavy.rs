@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use bytes::Bytes;
-use datum::{Batch, Result};
-use sql_eval::Program;
-use sql_eval::program::ProgramRunner;
-use txn::ScanOptions;
+use datum::{Batch, Result, apart};
+use sql_eval::program::{Precheck, ProgramRunner};
+use sql_eval::{EvalContext, Program};
+use txn::{Read, ScanOptions, WantedValues};
 
 use crate::{BATCH_ROWS, Cx};
 
@@ -46,17 +46,28 @@ impl GatewayRun {
         GatewayRun { program, rows: Vec::new().into_iter() }
     }
 
-    pub fn set_page(&mut self, rows: Vec<(Key, Bytes)>) {
+    pub fn set_page(&mut self, mut rows: Vec<(Key, Bytes)>) {
+        let mut precheck = Precheck::new(&self.program.layout, self.program.filter.as_ref());
+        rows.retain(|(key, value)| {
+            !apart::has_references(value) || precheck.may_pass(key.as_bytes(), value, &EvalContext::none())
+        });
         self.rows = rows.into_iter();
     }
 
     /// The output for some more rows, as a leaseholder would give it. `None` if the page is used up.
-    pub fn next_output(&mut self) -> Result<Option<Batch>> {
+    pub async fn next_output(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         if self.rows.as_slice().is_empty() {
             return Ok(None);
         }
+        let mut count = self.rows.len().min(BATCH_ROWS.get());
+        let rows = &mut self.rows.as_mut_slice()[..count];
+        if rows.iter().any(|(_, value)| apart::has_references(value)) {
+            let wanted = WantedValues::of_program(&self.program, &[])?;
+            count = wanted.rows_in_part(rows);
+            cx.tx.fetch_values(&mut rows[..count], &wanted, Read::Query).await?;
+        }
         let mut runner = ProgramRunner::new(self.program.clone())?;
-        for (key, value) in self.rows.by_ref().take(BATCH_ROWS.get()) {
+        for (key, value) in self.rows.by_ref().take(count) {
             runner.push(key.as_bytes(), &value)?;
             if runner.bytes() >= OUTPUT_BYTES.get() {
                 break;

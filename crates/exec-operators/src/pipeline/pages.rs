@@ -93,6 +93,7 @@ impl Pages {
             first_rows: pipeline.first_rows.or(few).unwrap_or(0),
             program: Some(Arc::new(Program { layout, filter, output })),
             plain: true,
+            carried: pipeline.carried,
             ..ScanOptions::default()
         };
         Pages {
@@ -129,7 +130,7 @@ impl Pages {
         }
         loop {
             if let Some(run) = &mut self.at_gateway
-                && let Some(page) = run.next_output()?
+                && let Some(page) = run.next_output(cx).await?
             {
                 return Ok(Some(page));
             }

@@ -1,15 +1,18 @@
 //! [`Substitutes`]: during a recheck, the scans of the locked table return only the newest versions of changed rows.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use base::Key;
 use base::map::HashMap;
 use bytes::Bytes;
+use catalog::IndexLayout;
 use datum::{Batch, Datum, Result};
 use exec_state::basics::bounds;
 use exec_state::node::pushdown;
 use sql::plan::Scan;
 use sql_eval::Expr;
+use txn::WantedValues;
 
 use crate::dml::RowWriter;
 use crate::filter::filter_batch;
@@ -94,21 +97,37 @@ async fn entries(plan: &Scan, mut own: Vec<(Key, Bytes)>, cx: &mut Cx<'_>) -> Re
     let inverted = layout.inverted.iter().find(|index| index.id == plan.index);
     let index = layout.index(plan.index).filter(|_| inverted.is_none());
     own.retain(|(key, _)| layout.primary.contains(key.as_bytes()));
-    let decoder = layout.primary.decoder(None);
+    let mut used = index.map(columns_of_entry).unwrap_or_default();
+    let predicate = inverted.and_then(|index| index.predicate.as_ref());
+    used.extend(plan.filter.iter().chain(predicate).flat_map(Expr::columns));
+    let is_needed = |column: u32| used.contains(&column) || plan.output.contains(&(column as usize));
+    let width = layout.primary.width as usize;
+    let decoder = layout.primary.decoder_into(width, |column| is_needed(column).then_some(column));
+    let mut carried = plan.carried.clone();
+    carried.retain(|column| !used.contains(&(*column as u32)));
+    let wanted = WantedValues::new(&layout.primary, |id| decoder.needs_column(id), &carried);
+    cx.tx.fetch_locked_values(&mut own, &wanted).await?;
     let mut entries = Vec::with_capacity(own.len());
     for (key, value) in own {
         let mut row = Vec::with_capacity(plan.table.columns.len());
         decoder.decode(key.as_bytes(), &value, &mut row)?;
-        let entry =
-            eval_rows(cx, |eval| match (index, inverted.and_then(|index| index.predicate.as_ref())) {
-                (Some(index), _) => Ok(RowWriter::entry(index, &row, eval)?.map(|entry| entry.key)),
-                (None, Some(predicate)) => Ok(predicate.eval_bool(&row, eval)?.then(|| key.clone())),
-                (None, None) => Ok(Some(key.clone())),
-            })
-            .await?;
+        let entry = eval_rows(cx, |eval| match (index, predicate) {
+            (Some(index), _) => Ok(RowWriter::entry(index, &row, eval)?.map(|entry| entry.key)),
+            (None, Some(predicate)) => Ok(predicate.eval_bool(&row, eval)?.then(|| key.clone())),
+            (None, None) => Ok(Some(key.clone())),
+        })
+        .await?;
         entries.extend(entry.map(|entry| (entry, row)));
     }
     Ok(entries)
+}
+
+/// The columns from which an entry of this index is made.
+fn columns_of_entry(index: &IndexLayout) -> BTreeSet<u32> {
+    let keys = index.layout.key.iter().map(|column| column.ordinal);
+    let stored = index.layout.value.iter().map(|column| column.ordinal);
+    let in_exprs = index.exprs.iter().chain(&index.predicate).flat_map(Expr::columns);
+    keys.chain(stored).chain(in_exprs).collect()
 }
 
 /// Applies the filter and the projection of a scan to whole rows.

@@ -12,17 +12,19 @@ use base::Key;
 use bytes::Bytes;
 use catalog::{TableDescriptor, TableLayout};
 use datum::row::Decoder;
-use datum::{Batch, Datum, Result, RowLayout};
+use datum::{Batch, Datum, Result, RowLayout, apart};
 use exec_state::basics::bounds::{self, Preconditions};
 use exec_state::basics::error::not_obtained_in;
 use exec_state::node::hot_rows::AccessPath;
 use exec_state::node::pushdown;
 use exec_state::session::counters::ScanTarget;
+use exec_state::transaction::Tx;
 use exec_state::transaction::kv::ChangedRows;
-use proto::LockOptions;
+use proto::{BoxFuture, LockOptions};
 use sql::plan::{Plan, PlanKind, Scan};
+use sql_eval::program::Precheck;
 use sql_eval::{EvalContext, Expr, key_bound};
-use txn::Read;
+use txn::{Read, WantedValues};
 
 use super::Layouts;
 use crate::Cx;
@@ -159,6 +161,26 @@ impl Lookup {
         Ok(row)
     }
 
+    /// False if a stored row with references fails the filter before that needs a large value.
+    pub fn may_pass(&self, key: &Key, value: &[u8], filter: Option<&Expr>, eval: &EvalContext<'_>) -> bool {
+        filter.is_none() || Precheck::new(&self.layout.primary, filter).may_pass(key.as_bytes(), value, eval)
+    }
+
+    /// Gives such a row the large values that [`Lookup::decode`] needs.
+    pub fn with_large_values<'a>(
+        &'a self,
+        key: &'a Key,
+        value: Bytes,
+        read: Read,
+        tx: &'a mut Tx,
+    ) -> BoxFuture<'a, Result<Bytes>> {
+        Box::pin(async move {
+            let is_needed = |id: u32| self.decoder.needs_column(id);
+            let wanted = WantedValues::new(&self.layout.primary, is_needed, &self.scan.carried);
+            tx.row_with_values(&wanted, key, value, read).await
+        })
+    }
+
     /// Finds the row, and locks it if there is a lock.
     pub async fn find(&self, lock: Option<LockOptions>, cx: &mut Cx<'_>) -> Result<Found> {
         let filter = match &self.scan.filter {
@@ -181,7 +203,8 @@ impl Lookup {
         let late_lock = lock.filter(|_| self.may_need_recheck(cx));
         let in_table = |error| not_obtained_in(error, &self.scan.table.name);
         if row.is_none() {
-            row = self.read_row(&key, lock.filter(|_| late_lock.is_none()), cx).await.map_err(in_table)?;
+            let lock = lock.filter(|_| late_lock.is_none());
+            row = self.read_row(&key, lock, filter.as_deref(), cx).await.map_err(in_table)?;
         }
         let Some(row) = row else { return Ok(Found::Nothing) };
         if let Some(filter) = &filter
@@ -210,10 +233,12 @@ impl Lookup {
         Ok(Some(entry))
     }
 
+    /// It may leave out a row that fails the filter.
     async fn read_row(
         &self,
         key: &Key,
         lock: Option<LockOptions>,
+        filter: Option<&Expr>,
         cx: &mut Cx<'_>,
     ) -> Result<Option<Vec<Datum>>> {
         let keys = std::slice::from_ref(key);
@@ -230,7 +255,15 @@ impl Lookup {
             Some(_) => cx.counters().fetched(self.target, 1),
             None => cx.counters().scanned(self.target, 1, value.is_some().into()),
         }
-        value.map(|value| self.decode(key, &value)).transpose()
+        let Some(mut value) = value else { return Ok(None) };
+        if apart::has_references(&value) {
+            if !self.may_pass(key, &value, filter, &cx.eval()) {
+                return Ok(None);
+            }
+            value =
+                self.with_large_values(key, value, lock.map_or(Read::Query, Read::Lock), &mut cx.tx).await?;
+        }
+        self.decode(key, &value).map(Some)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use base::Key;
 use datum::volatility::Volatility;
-use datum::{Batch, Datum, Result};
+use datum::{Batch, Datum, Result, apart};
 use exec_state::session::counters::SessionCounters;
 use exec_state::transaction::Tx;
 use proto::LockPurpose;
@@ -94,7 +94,13 @@ impl Select {
         let Some(key) = self.key(params)? else { return nothing };
         let value = tx.get(std::slice::from_ref(&key), txn::Read::Query).await?.pop().flatten();
         counters.scanned(lookup.target, 1, value.is_some().into());
-        let Some(value) = value else { return nothing };
+        let Some(mut value) = value else { return nothing };
+        if apart::has_references(&value) {
+            if !lookup.may_pass(&key, &value, lookup.scan.filter.as_ref(), &only(params)) {
+                return nothing;
+            }
+            value = lookup.with_large_values(&key, value, txn::Read::Query, tx).await?;
+        }
         let row = lookup.decode(&key, &value)?;
         match &lookup.scan.filter {
             Some(filter) if !filter.eval_bool(&row, &only(params))? => nothing,

@@ -6,6 +6,7 @@
 use base::Key;
 use catalog::{IndexDescriptor, IndexKey, IndexKeyKind, Snapshot, TableDescriptor};
 use datum::Datum;
+use datum::apart::{self, Part};
 
 use crate::basics::table_key::storage_of;
 
@@ -32,8 +33,10 @@ pub(crate) fn have_same_keys(catalog: &Snapshot, key: &Key, values: [&[u8]; 2]) 
         let table = tables.find(|table| table.storage_id == storage && !table.indexes.is_empty())?;
         let layout = std::sync::Arc::new(catalog::layout::row_layout(table, table.indexes[0].id)?);
         let decode = |value: &[u8]| {
+            // Large values are compared by their references.
+            let value = apart::join(value, |_, _| Part::Carried).ok()?;
             let mut row: Vec<Datum> = Vec::new();
-            layout.decoder(None).decode(key.as_bytes(), value, &mut row).ok().map(|_| row)
+            layout.decoder(None).decode(key.as_bytes(), &value, &mut row).ok().map(|_| row)
         };
         let (old, new) = (decode(values[0])?, decode(values[1])?);
         Some(old.iter().zip(&new).enumerate().all(|(at, (old, new))| old == new || !is_key_column(table, at)))

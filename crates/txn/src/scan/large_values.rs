@@ -151,7 +151,8 @@ impl ScanStream {
         txn.fetch_values_at(&mut rows[..count], &scan.wanted, self.upto, ReadAt::Snapshot).await?;
         let mut passed = Vec::new();
         let limit = self.rows_left.unwrap_or(0);
-        let (output, used) = run_program(&scan.program, &rows[..count], limit, |key| passed.push(key.clone()))?;
+        let (output, used) =
+            run_program(&scan.program, &rows[..count], limit, |key| passed.push(key.clone()))?;
 
         let mut page_rows = stored.page_rows;
         self.last_examined = stored.last_examined;
@@ -188,7 +189,9 @@ impl ScanStream {
 /// The keys and values in a page of an [`Output::Sample`], or of a scan without a program. `None` for other pages.
 pub fn stored_rows(page: ScanRows) -> Option<Vec<(Key, Bytes)>> {
     let pair = |row: &[Datum]| match row {
-        [Datum::Bytea(key), Datum::Bytea(value)] => Some((Key::from(&key[..]), Bytes::copy_from_slice(value))),
+        [Datum::Bytea(key), Datum::Bytea(value)] => {
+            Some((Key::from(&key[..]), Bytes::copy_from_slice(value)))
+        }
         _ => None,
     };
     match page {

@@ -9,14 +9,17 @@ use std::collections::BinaryHeap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::Key;
 use base::map::HashMap;
 use base::memory::Reservation;
+use bytes::Bytes;
 use catalog::{Distribution, TableDescriptor, TableStatistics};
 use datum::row::Decoder;
 use datum::{Datum, Result, RowLayout};
 use proto::BoxFuture;
 use sql_eval::Expr;
 use tokio::time::{Instant, sleep};
+use txn::{OwnWrites, Read, WantedValues};
 
 use crate::basics::error::out_of_memory;
 use crate::transaction::analyzer::Analyzer;
@@ -35,6 +38,8 @@ const ROWS_MAX: usize = 30_000;
 const VALUES_MAX: usize = 300_000;
 /// Larger values are not kept. They count as different from all others.
 pub(crate) const VALUE_BYTES_MAX: usize = 128;
+/// A [large value](datum::apart) of this size takes more than that in memory too, so it need not be fetched.
+const FETCHED_BYTES_MAX: u64 = 8 * VALUE_BYTES_MAX as u64;
 /// A scan asks for so many times the rows that it needs. That covers chance, and a table that is smaller than expected.
 const MARGIN: f64 = 1.25;
 
@@ -54,12 +59,14 @@ pub(crate) struct Sample {
     rows_max: usize,
     /// The share of their rows that leaseholders return.
     share: f64,
-    /// The rows that they have counted, and those that they have returned.
+    /// The rows that they have counted, and those that were candidates for the sample.
     examined: u64,
     fetched: u64,
     /// See [`SampleSource::scale`].
     scale: f64,
     decoder: Decoder,
+    /// The large values that the keys use. The others stay references.
+    wanted: WantedValues,
     memory: Reservation,
 }
 
@@ -127,6 +134,9 @@ impl Sample {
 
     fn new(analyzer: &Analyzer<'_>, layout: &Arc<RowLayout>, keys: &[Expr], expected_rows: f64) -> Sample {
         let rows_max = ROWS_MAX.min(VALUES_MAX / (layout.width as usize + keys.len()).max(1));
+        let used: Vec<u32> = keys.iter().flat_map(Expr::columns).collect();
+        let unused: Vec<usize> =
+            (0..layout.width).filter(|column| !used.contains(column)).map(|column| column as usize).collect();
         Sample {
             layout: layout.clone(),
             rows: Vec::new(),
@@ -138,6 +148,7 @@ impl Sample {
             fetched: 0,
             scale: 1.0,
             decoder: layout.decoder(None),
+            wanted: WantedValues::new(layout, |_| true, &unused).fetching_below(FETCHED_BYTES_MAX),
             memory: analyzer.memory.reservation(),
         }
     }
@@ -150,24 +161,12 @@ impl Sample {
         tx: &mut Tx,
         session: Option<&StatementSession>,
     ) -> Result<()> {
-        let mut row = vec![Datum::Null; self.decoder.width()];
         while self.examined < row_limit {
             let begun = Instant::now();
             let before = tx.txn().rows_read();
             let Some(page) = scan.next_page(tx).await? else { break };
             self.examined += tx.txn().rows_read() - before;
-            for (key, value) in stored_rows(page)? {
-                self.fetched += 1;
-                let rank = rank(&self.layout, &key);
-                if self.next_to_go().is_some_and(|entry| entry.rank <= rank) {
-                    continue;
-                }
-                match self.decoder.decode_over(key.as_bytes(), &value, &mut row) {
-                    Ok(()) => self.add(rank, &row)?,
-                    Err(error) if session.is_some() => return Err(error),
-                    Err(_) => {}
-                }
-            }
+            self.add_page(stored_rows(page)?, tx, session).await?;
             // A new share makes the pages useless that were read ahead, so it must save much.
             let needed = self.next_to_go().map(|entry| share_with(entry.rank));
             if let Some(share) = needed.filter(|share| *share < self.share / 2.0) {
@@ -185,6 +184,41 @@ impl Sample {
         Ok(())
     }
 
+    /// Adds those rows of a page whose ranks are low enough.
+    async fn add_page(
+        &mut self,
+        mut rows: Vec<(Key, Bytes)>,
+        tx: &mut Tx,
+        session: Option<&StatementSession>,
+    ) -> Result<()> {
+        rows.retain(|(key, _)| self.has_room_for(rank(&self.layout, key)));
+        let mut row = vec![Datum::Null; self.decoder.width()];
+        while !rows.is_empty() {
+            let count = self.wanted.rows_in_part(&rows);
+            tx.fetch_values(&mut rows[..count], &self.wanted, Read::Untracked(OwnWrites::All)).await?;
+            for (key, value) in rows.drain(..count) {
+                self.fetched += 1;
+                let rank = rank(&self.layout, &key);
+                if !self.has_room_for(rank) {
+                    continue;
+                }
+                match self.decoder.decode_over(key.as_bytes(), &value, &mut row) {
+                    Ok(()) => self.add(rank, &row)?,
+                    Err(error) if session.is_some() => return Err(error),
+                    Err(_) => {}
+                }
+            }
+            if let Some(session) = session {
+                session.cancel.check()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn has_room_for(&self, rank: u64) -> bool {
+        self.next_to_go().is_none_or(|entry| rank < entry.rank)
+    }
+
     /// The row with the highest rank, if the sample is full.
     fn next_to_go(&self) -> Option<Entry> {
         self.entries.peek().copied().filter(|_| self.rows.len() == self.rows_max)
@@ -196,7 +230,10 @@ impl Sample {
     }
 
     fn add(&mut self, rank: u64, row: &[Datum]) -> Result<()> {
-        let small = |value: &Datum| (value.memory_size() <= VALUE_BYTES_MAX).then(|| value.clone());
+        let small = |value: &Datum| {
+            let is_small = !matches!(value, Datum::Apart(_)) && value.memory_size() <= VALUE_BYTES_MAX;
+            is_small.then(|| value.clone())
+        };
         let kept: Vec<Option<Datum>> = row.iter().map(small).collect();
         self.memory.grow(Sample::bytes_of(&kept)).map_err(out_of_memory)?;
         let place = match self.next_to_go() {

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use proto::{BatchAnswer, BatchPage, BoxFuture, LockStrength};
 use sql_eval::program::ColocatedJoin;
 use txn::{
-    DryRunKind, GuardMark, Isolation, OwnWrites, Read, RestartPoint, ScanOptions, SharedChecks, StatementMark,
-    Transaction, WaitRefusal, WantedValues, WideReadRefusal,
+    DryRunKind, GuardMark, Isolation, OwnWrites, Read, RestartPoint, ScanOptions, SharedChecks,
+    StatementMark, Transaction, WaitRefusal, WantedValues, WideReadRefusal,
 };
 
 use crate::transaction::Tx;

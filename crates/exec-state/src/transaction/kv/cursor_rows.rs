@@ -42,7 +42,7 @@ impl Tx {
         let value = self.txn.own_write(&key)?.flatten().filter(|_| storage_of(&key) == storage_of(&first));
         let Some(value) = value else { return Ok(None) };
         row.clear();
-        layout.primary.decoder(None).decode(key.as_bytes(), &value, &mut row)?;
+        layout.key_decoder().decode(key.as_bytes(), &value, &mut row)?;
         Ok(Some(row))
     }
 

@@ -9,7 +9,13 @@ use crate::transaction::Tx;
 
 impl Tx {
     /// The value of a row of this primary index, which was just read for this purpose, with all of its large values.
-    pub async fn whole_row(&mut self, layout: &RowLayout, key: &Key, value: Bytes, read: Read) -> Result<Bytes> {
+    pub async fn whole_row(
+        &mut self,
+        layout: &RowLayout,
+        key: &Key,
+        value: Bytes,
+        read: Read,
+    ) -> Result<Bytes> {
         if !apart::has_references(&value) {
             return Ok(value);
         }
