@@ -163,6 +163,29 @@ def test_only_the_used_one_of_two_values_is_read_or_logged(t):
     t.assert_whole()
 
 
+def test_a_statement_fetches_only_the_values_of_the_rows_that_it_needs(t):
+    t.create()
+    t("UPDATE t SET hits = id")
+    for statement, values in {
+        "SELECT body FROM t WHERE hits = 3": 1,
+        "SELECT body FROM t WHERE id = 1 AND hits = 3": 0,
+        "SELECT body FROM t WHERE id IN (1, 2, 3) AND hits = 3": 1,
+        "SELECT sum(length(body)) FROM t WHERE hits < 2": 2,
+        "SELECT body FROM t ORDER BY id LIMIT 2": 2,
+        "ANALYZE t": 0,
+    }.items():
+        assert t.cost(statement)[0] == 10 * values, statement
+
+
+def test_a_scan_locks_only_the_rows_whose_values_pass_its_filter(t):
+    t.create()
+    with psycopg.connect(t.url) as other:
+        other.execute("SELECT id FROM t WHERE id = 1 FOR UPDATE")
+        assert t("SELECT id FROM t WHERE body = %s FOR UPDATE NOWAIT", text(2)) == [(2,)]
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            t("SELECT id FROM t WHERE body = %s FOR UPDATE NOWAIT", text(1))
+
+
 def test_a_statement_that_reads_a_value_does_not_log_it_again(t):
     t.create()
     t("""CREATE FUNCTION same() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN ASSERT NEW.body = OLD.body; RETURN NEW; END';

@@ -81,7 +81,8 @@ mod tests {
         let (stored, _) = apart::split(&layout().encode_value(&row)?, |_| true)?.unwrap();
         let has_no_text = Expr::IsNull(Box::new(Expr::Column(1, Type::Text)));
         let filter = Some(Expr::And(vec![Expr::Column(0, Type::Bool), has_no_text]));
-        ProgramRunner::new(Arc::new(Program { layout: Arc::new(layout()), filter, output }))?.push(&[], &stored)
+        ProgramRunner::new(Arc::new(Program { layout: Arc::new(layout()), filter, output }))?
+            .push(&[], &stored)
     }
 
     #[test]
