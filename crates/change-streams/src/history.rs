@@ -9,12 +9,13 @@ use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use catalog::Snapshot;
 use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::{Error, Result, apart};
 use exec_state::node::Node;
 use parking_lot::Mutex;
-use txn::{ExportOptions, ExportStream, ExportedVersion, ScanOptions};
+use txn::{ExportOptions, ExportStream, ExportedVersion, OwnWrites, Read, ScanOptions};
 
 use crate::metrics::Metrics;
+use crate::table::Table;
 
 /// The wait before a read is tried again.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -82,13 +83,51 @@ impl History {
         }
     }
 
-    /// The first rows of some spans, which then begin behind them. There may be none although more follow.
-    pub async fn first_rows(&self, spans: &mut VecDeque<Span>, at: Timestamp) -> Result<Vec<(Key, Bytes)>> {
+    /// The first rows in some spans of a table, with their large values. The spans then begin behind them. There may be
+    /// none although more follow.
+    pub async fn first_rows(
+        &self,
+        table: &Table,
+        spans: &mut VecDeque<Span>,
+        at: Timestamp,
+    ) -> Result<Vec<(Key, Bytes)>> {
         let options = ScanOptions::default();
-        loop {
-            let read = async { self.node.coordinator.read_at(at).await?.next_rows(spans, &options).await };
+        let mut left = spans.clone();
+        let mut rows = loop {
+            let read =
+                async { self.node.coordinator.read_at(at).await?.next_rows(&mut left, &options).await };
             if let Some(rows) = self.outcome(read.await).await? {
-                return Ok(rows);
+                break rows;
+            }
+        };
+        let count = table.all_values.rows_in_part(&rows);
+        if count < rows.len() && has_references(&rows) {
+            let rest = Span::new(rows[count].0.clone(), Key::MAX);
+            left = spans.iter().filter_map(|span| span.intersect(&rest)).collect();
+            rows.truncate(count);
+        }
+        self.fetch_values(table, &mut rows, at).await?;
+        *spans = left;
+        Ok(rows)
+    }
+
+    /// Replaces the references in rows that a table had at this timestamp (LV3).
+    pub(crate) async fn fetch_values(
+        &self,
+        table: &Table,
+        rows: &mut [(Key, Bytes)],
+        at: Timestamp,
+    ) -> Result<()> {
+        if !has_references(rows) {
+            return Ok(());
+        }
+        loop {
+            let read = async {
+                let mut txn = self.node.coordinator.read_at(at).await?;
+                txn.fetch_values(rows, &table.all_values, Read::Untracked(OwnWrites::All)).await
+            };
+            if self.outcome(read.await).await?.is_some() {
+                return Ok(());
             }
         }
     }
@@ -110,6 +149,10 @@ impl History {
         tokio::time::sleep(PAUSE).await;
         Ok(None)
     }
+}
+
+fn has_references(rows: &[(Key, Bytes)]) -> bool {
+    rows.iter().any(|(_, value)| apart::has_references(value))
 }
 
 fn explained(error: Error) -> Error {

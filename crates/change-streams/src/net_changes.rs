@@ -282,9 +282,10 @@ impl NetChanges {
     /// The rows of a load are older than its commit, so the window does not have them.
     async fn add_loaded_rows(&mut self, id: DescriptorId, history: &History) -> Result<()> {
         let Some(member) = self.epoch.member(id).filter(|_| !self.has_only_copies(id)) else { return Ok(()) };
+        let table = self.epoch.table(member)?;
         let mut spans = VecDeque::from(member.descriptor.row_spans().to_vec());
         while !spans.is_empty() {
-            for (key, value) in history.first_rows(&mut spans, self.commit_ts).await? {
+            for (key, value) in history.first_rows(&table, &mut spans, self.commit_ts).await? {
                 self.add(KeyChange { key, moved_from: None, old: None, new: Some(value) })?;
             }
             admission::yield_point().await;
@@ -307,7 +308,7 @@ impl NetChanges {
         self.replaced.insert(id.0, table.clone());
         let mut spans = VecDeque::from(old.row_spans().to_vec());
         while !spans.is_empty() {
-            for (key, value) in history.first_rows(&mut spans, self.commit_ts.prev()).await? {
+            for (key, value) in history.first_rows(&table, &mut spans, self.commit_ts.prev()).await? {
                 let change = KeyChange { key, moved_from: None, old: Some(value), new: None };
                 self.hold_back(Place::Delete(rank), &table, change, |change| Item::Replaced(id.0, change))?;
             }

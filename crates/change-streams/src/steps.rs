@@ -16,7 +16,7 @@ use bytes::Bytes;
 use catalog::streams::notes::{Message, Note, PartOf};
 use catalog::streams::{Lsn, Role, RowNote, TruncateNote};
 use catalog::{KeyOwner, corrupt};
-use datum::{Error, Result};
+use datum::{Error, Result, apart};
 use serde::{Deserialize, Serialize};
 
 use crate::epoch::Epoch;
@@ -216,7 +216,19 @@ impl Steps {
         if (old.is_none() && new.is_none()) || self.epoch_at(step).owner_of(&key).is_none() {
             return Ok(());
         }
-        self.push(step, &Item::Row(role, KeyChange { key, moved_from: None, old: old.map(Bytes::from), new }))
+        let old = old.map(|old| self.with_large_values(old.into())).transpose()?;
+        let new = new.map(|new| self.with_large_values(new)).transpose()?;
+        self.push(step, &Item::Row(role, KeyChange { key, moved_from: None, old, new }))
+    }
+
+    /// A note refers only to large values that the row had before the transaction (LV6). The window has fetched those.
+    fn with_large_values(&self, value: Bytes) -> Result<Bytes> {
+        match self.row.as_ref().and_then(|row| row.old.as_ref()) {
+            Some(stored) if apart::has_references(&value) => {
+                apart::join_from(&value, stored).map(Bytes::from)
+            }
+            _ => Ok(value),
+        }
     }
 
     /// The items of a run keep the order in which they arrive. An old key follows its new key, and is no event.

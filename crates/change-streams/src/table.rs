@@ -9,6 +9,7 @@ use datum::Result;
 use datum::row::Decoder;
 use exec_state::basics::unique_order::KeyMoves;
 use sql_eval::{EvalContext, Expr};
+use txn::WantedValues;
 
 use crate::event::{Row, RowChange};
 use crate::window::KeyChange;
@@ -22,6 +23,9 @@ pub struct Table {
     pub catalog: Arc<Snapshot>,
     layout: TableLayout,
     decoder: Decoder,
+    key_decoder: Decoder,
+    /// The large values of all its columns.
+    pub(crate) all_values: WantedValues,
 }
 
 impl Table {
@@ -32,7 +36,16 @@ impl Table {
     pub fn new(descriptor: Arc<TableDescriptor>, catalog: Arc<Snapshot>) -> Result<Table> {
         let names = names(&descriptor, &catalog);
         let layout = TableLayout::new(&descriptor, |index| sql::bind_index(&descriptor, index, &names))?;
-        Ok(Table { decoder: layout.primary.decoder(None), descriptor, catalog, layout })
+        let is_key: Vec<bool> =
+            (0..descriptor.columns.len()).map(|at| layout.key_ordinals.contains(&at)).collect();
+        Ok(Table {
+            decoder: layout.primary.decoder(None),
+            key_decoder: layout.primary.decoder(Some(&is_key)),
+            all_values: WantedValues::all(&layout.primary),
+            descriptor,
+            catalog,
+            layout,
+        })
     }
 
     /// The name of its schema.
@@ -45,13 +58,22 @@ impl Table {
         names(&self.descriptor, &self.catalog)
     }
 
-    /// The row of a key and a value of its primary index.
+    /// The row of a key and a value of its primary index, whose large values were fetched.
     ///
     /// # Errors
     /// XX001 if they are damaged.
     pub fn decode(&self, key: &Key, value: &[u8]) -> Result<Row> {
         let mut row = Vec::with_capacity(self.decoder.width());
         self.decoder.decode(key.as_bytes(), value, &mut row).map(|()| row)
+    }
+
+    /// The same with only the columns of the primary key, which needs no large values. The others are NULL.
+    ///
+    /// # Errors
+    /// XX001 if they are damaged.
+    pub fn decode_key(&self, key: &Key, value: &[u8]) -> Result<Row> {
+        let mut row = Vec::with_capacity(self.key_decoder.width());
+        self.key_decoder.decode(key.as_bytes(), value, &mut row).map(|()| row)
     }
 
     /// `None` if the key has no row before or after the change.

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use catalog::streams::notes::{Note, PartOf, TableEvent};
 use catalog::streams::{Lsn, RowNote, notes};
 use catalog::{ChangeOrder, DescriptorId, KeyOwner, Snapshot, corrupt, keys};
-use datum::Result;
+use datum::{Result, apart};
 use futures::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use proto::BoxFuture;
@@ -24,6 +24,7 @@ use crate::planted::{self, Bug};
 use crate::sorter::Sorter;
 use crate::spans::{self, ExportedKeys};
 use crate::stages::Stages;
+use crate::table::Table;
 
 /// A window that is too large is given up for one that is so many times shorter.
 const SHORTEN_BY: u64 = 4;
@@ -41,7 +42,7 @@ base::threshold! {
     EXPORTS_AT_ONCE: usize = 8, Count "streams.exports_at_once", drawn 1..=4;
     /// The keys in a stream's first read of the previous versions of rows.
     OLD_ROWS_FIRST: usize = 256, Count "streams.old_rows_first", drawn 1..=16;
-    /// The size that a stream's later reads of previous versions aim at.
+    /// The size that a stream's later reads of previous versions aim at, and its reads of large values.
     OLD_ROWS_BYTES: usize = 2 << 20, Bytes "streams.old_rows_bytes", drawn (1 << 10)..=(16 << 10);
 }
 
@@ -60,6 +61,9 @@ impl KeyChange {
         self.moved_from.as_ref().unwrap_or(&self.key)
     }
 }
+
+/// A version of a row, and the value before it.
+type RowVersion = (ExportedVersion, Option<Bytes>);
 
 /// Where a reader stands, and what it follows there.
 pub(crate) struct Frontier {
@@ -257,6 +261,22 @@ async fn together(all: Vec<BoxFuture<'_, Result<()>>>) -> Result<()> {
     futures::stream::iter(all).buffer_unordered(EXPORTS_AT_ONCE.get()).try_collect().await
 }
 
+fn commit_and_storage(version: &ExportedVersion) -> (Timestamp, TxnId, u32) {
+    (version.commit_ts, version.txn, KeyOwner::of(version.key.as_bytes()).map_or(0, |owner| owner.storage))
+}
+
+/// The number of the first versions whose large values are fetched together. It is at least one.
+fn versions_in_part(versions: &[RowVersion]) -> usize {
+    let mut bytes = 0_u64;
+    let last = versions.iter().position(|(version, old)| {
+        for value in version.value.iter().chain(old) {
+            bytes = bytes.saturating_add(apart::referenced_bytes(value));
+        }
+        bytes >= OLD_ROWS_BYTES.get() as u64
+    });
+    last.map_or(versions.len(), |last| last + 1)
+}
+
 impl Window {
     fn is_overfull(&self) -> bool {
         self.is_divisible && !self.fits(1)
@@ -329,9 +349,10 @@ impl Window {
             loop {
                 let page = history.next_page(&mut export).await?;
                 let (is_done, mut oldest) = (page.is_none(), Vec::new());
+                let mut later: Vec<RowVersion> = Vec::new();
                 for version in page.into_iter().flatten() {
                     match last.take() {
-                        Some(newer) if newer.key == version.key => self.push(newer, version.value.clone())?,
+                        Some(newer) if newer.key == version.key => later.push((newer, version.value.clone())),
                         other => oldest.extend(other),
                     }
                     if version.key < keys::first_row() {
@@ -346,6 +367,7 @@ impl Window {
                     }
                 }
                 oldest.extend(last.take_if(|_| is_done));
+                self.push_rows(later, history).await?;
                 self.push_with_old_rows(oldest, after, history).await?;
                 if is_done || self.is_overfull() {
                     return Ok(());
@@ -368,14 +390,71 @@ impl Window {
             let rows = history.values(&keys, read_ts).await?;
             let bytes: usize = rows.iter().flatten().map(Bytes::len).sum();
             count = (OLD_ROWS_BYTES.get() * keys.len() / bytes.max(1)).clamp(1, 4 * keys.len());
-            rows.into_iter().zip(&mut versions).try_for_each(|(old, version)| self.push(version, old))?;
+            let pairs = rows.into_iter().zip(&mut versions).map(|(old, version)| (version, old)).collect();
+            self.push_rows(pairs, history).await?;
         }
         Ok(())
     }
 
+    /// Adds versions of rows with their large values. So all that is sorted is whole.
+    async fn push_rows(&self, versions: Vec<RowVersion>, history: &History) -> Result<()> {
+        let mut referring: Vec<RowVersion> = Vec::new();
+        for (version, old) in versions {
+            match version.value.iter().chain(&old).any(|value| apart::has_references(value)) {
+                true => referring.push((version, old)),
+                false => self.push(version, old)?,
+            }
+        }
+        referring.sort_by_key(|(version, _)| commit_and_storage(version));
+        let mut rest = referring.as_slice();
+        while !rest.is_empty() && !self.is_overfull() {
+            let (part, later) = rest.split_at(versions_in_part(rest));
+            let runs = part.chunk_by(|a, b| commit_and_storage(&a.0) == commit_and_storage(&b.0));
+            let fetching: Vec<BoxFuture<'_, Result<()>>> =
+                runs.map(|run| self.push_whole(run, history)).collect();
+            together(fetching).await?;
+            rest = later;
+        }
+        Ok(())
+    }
+
+    /// For versions of one commit in one storage. The values of new rows are those at the commit, and those of old rows
+    /// the ones just before it (LV1).
+    fn push_whole<'a>(&'a self, run: &'a [RowVersion], history: &'a History) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let Some((first, _)) = run.first() else { return Ok(()) };
+            let mut new_rows: Vec<(Key, Bytes)> = Vec::new();
+            let mut old_rows: Vec<(Key, Bytes)> = Vec::new();
+            for (version, old) in run {
+                new_rows.extend(version.value.clone().map(|value| (version.key.clone(), value)));
+                old_rows.extend(old.clone().map(|value| (version.key.clone(), value)));
+            }
+            for table in self.tables_of(first)? {
+                history.fetch_values(&table, &mut new_rows, first.commit_ts).await?;
+                history.fetch_values(&table, &mut old_rows, first.commit_ts.prev()).await?;
+            }
+            let mut new_rows = new_rows.into_iter();
+            let mut old_rows = old_rows.into_iter();
+            for (version, old) in run {
+                let value = version.value.as_ref().and_then(|_| new_rows.next()).map(|row| row.1);
+                let old = old.as_ref().and_then(|_| old_rows.next()).map(|row| row.1);
+                self.push(ExportedVersion { value, ..version.clone() }, old)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Each form of its table with which a version may be decoded. Columns that none of them has may have lost their values.
+    fn tables_of(&self, version: &ExportedVersion) -> Result<Vec<Arc<Table>>> {
+        let epoch = self.ordered_epoch(version.commit_ts).unwrap_or_else(|| self.epoch_at(version.commit_ts));
+        let inner =
+            self.stages(version.commit_ts, version.txn).into_iter().flat_map(|stages| stages.epochs());
+        inner.chain([epoch]).filter_map(|epoch| Some(epoch.table(epoch.owner_of(&version.key)?))).collect()
+    }
+
     fn push(&self, version: ExportedVersion, old: Option<Bytes>) -> Result<()> {
         // In the order of keys alone, the tables of a group would take turns in each shard.
-        let storage = KeyOwner::of(version.key.as_bytes()).map_or(0, |owner| owner.storage);
+        let (.., storage) = commit_and_storage(&version);
         let order = [
             &version.commit_ts.to_bytes()[..],
             &version.txn.to_bytes(),

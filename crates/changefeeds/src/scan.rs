@@ -169,7 +169,7 @@ impl Scan {
         history: &History,
     ) -> Result<Vec<RowChange>> {
         let read_ts = if self.successors.is_some() { commit_ts.prev() } else { commit_ts };
-        let page = history.first_rows(spans, read_ts).await?;
+        let page = history.first_rows(&self.table, spans, read_ts).await?;
         let mut rows = Vec::with_capacity(page.len());
         for (key, value) in page {
             rows.push(self.table.decode(&key, &value)?);
@@ -226,7 +226,7 @@ impl Scan {
         }
         let values = history.values(&wanted, read_ts).await?;
         for ((row, key), value) in asked.into_iter().zip(wanted).zip(values) {
-            let found = value.map(|value| other.decode(&key, &value)).transpose()?;
+            let found = value.map(|value| other.decode_key(&key, &value)).transpose()?;
             let goes_on = found.is_some_and(|found| {
                 key_text(new, &new_key, &found, &settings) == key_text(old, &old_key, &row, &settings)
             });

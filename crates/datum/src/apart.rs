@@ -171,6 +171,11 @@ pub fn references(value: &[u8]) -> Result<Vec<(u32, Reference)>> {
     Ok(entries.iter().filter_map(|entry| Some((entry.column, entry.reference()?))).collect())
 }
 
+/// The size of the values that a row refers to. Damage is left to its decoder.
+pub fn referenced_bytes(value: &[u8]) -> u64 {
+    references(value).unwrap_or_default().iter().fold(0_u64, |sum, (_, it)| sum.saturating_add(it.len))
+}
+
 /// What [`join`] does with a reference.
 #[derive(Clone, Copy, Debug)]
 pub enum Part<'a> {
@@ -210,6 +215,18 @@ pub fn join<'a>(value: &[u8], mut part: impl FnMut(u32, Reference) -> Part<'a>) 
     Ok(out)
 }
 
+/// [`join`] with the values that another version of the row has in itself. References to others are left.
+pub fn join_from(value: &[u8], other: &[u8]) -> Result<Vec<u8>> {
+    let referred = references(value)?;
+    let (_, mut found) = entries(other).map_err(unreadable_value)?;
+    found.retain(|entry| entry.kind == codec::BYTES && referred.iter().any(|(id, _)| *id == entry.column));
+    let values: Vec<(u32, Vec<u8>)> = found.iter().map(|entry| (entry.column, entry.stored())).collect();
+    join(value, |column, _| match values.iter().find(|(id, _)| *id == column) {
+        Some((_, stored)) => Part::Fetched(Some(stored)),
+        None => Part::Left,
+    })
+}
+
 /// Takes the large values out of a row. Returns the row to store, and each value with the id of its column. `None` if
 /// there are none.
 pub fn split(
@@ -226,7 +243,7 @@ pub fn split(
             && content_len(entry.body) >= BYTES_MIN.get()
             && may_lie_apart(entry.column)
         {
-            let stored = [&[codec::BYTES as u8][..], entry.body].concat();
+            let stored = entry.stored();
             entry.put(codec::REFERENCE, &Reference::of(&stored).to_bytes(), &mut out);
             values.push((entry.column, Bytes::from(stored)));
         } else {
@@ -264,6 +281,11 @@ impl Entry<'_> {
     fn reference(&self) -> Option<Reference> {
         let bytes = self.body.first_chunk().filter(|_| self.kind == codec::REFERENCE)?;
         Some(Reference::from_bytes(*bytes))
+    }
+
+    /// What its key holds if it lies apart. It has the kind [`codec::BYTES`].
+    fn stored(&self) -> Vec<u8> {
+        [&[codec::BYTES as u8][..], self.body].concat()
     }
 
     /// Appends an entry for the same column.
@@ -335,6 +357,9 @@ mod tests {
         let value_of = |id: u32| values.iter().find(|it| it.0 == id).map(|it| &it.1[..]);
         assert_eq!(join(&short, |id, _| Part::Fetched(value_of(id))).unwrap(), whole);
         assert!(is_mismatch(&join(&short, |_, _| Part::Fetched(value_of(1))).unwrap_err()));
+        assert_eq!(join_from(&short, &whole).unwrap(), whole);
+        assert_eq!(join_from(&short, &short).unwrap(), short);
+        assert_eq!(referenced_bytes(&short), values.iter().map(|it| it.1.len() as u64).sum::<u64>());
         assert!(is_mismatch(&join(&short, |_, _| Part::Fetched(None)).unwrap_err()));
     }
 
