@@ -418,13 +418,13 @@ fn zones_of(draft: &Draft, catalog: &Snapshot) -> Vec<ReservedZone> {
     let mut zones = Vec::new();
     for table in draft.tables.iter().filter_map(|id| catalog.table_by_id(*id)) {
         let own = config(table.id).or(&config(table.database));
-        for index in &table.indexes {
+        for (id, index) in table.zone_starts() {
             let spans = table.index_spans(index.id);
             if draft.steps.iter().any(|step| step.targets.contains(&spans.hull())) {
                 let config = config(index.oid).or(&own);
                 zones.push(ReservedZone {
                     storage: table.storage_id,
-                    index: Some(index.id),
+                    index: Some(id),
                     group: spans.group,
                     config,
                 });

@@ -41,7 +41,7 @@ pub fn leftovers(node: &Node) -> BoxFuture<'_, Result<Vec<String>>> {
         for database in snapshot.databases() {
             known.push(keys::storage_span(snapshot.large_object_storage(database.id)));
             for table in snapshot.tables(database.id) {
-                known.extend(table.indexes.iter().flat_map(|index| table.index_spans(index.id).iter()));
+                known.extend(table.stored_indexes().flat_map(|index| table.index_spans(index).iter()));
             }
         }
         let stray = rows.iter().find(|(key, _)| !known.iter().any(|span| span.contains(key.as_bytes())));

@@ -165,11 +165,10 @@ impl Draft {
                     },
                 );
             }
-            let unsharded = || table.indexes.iter().filter(|index| table.shard_key(index).is_none());
-            let first = unsharded().map(|index| index.id).min();
-            zones.extend(unsharded().map(|index| ReservedZone {
+            let unsharded = table.zone_starts().into_iter().filter(|(_, it)| table.shard_key(it).is_none());
+            zones.extend(unsharded.enumerate().map(|(at, (id, index))| ReservedZone {
                 storage: table.storage_id,
-                index: Some(index.id).filter(|id| Some(*id) != first),
+                index: (at > 0).then_some(id),
                 group: None,
                 config: config(index.oid).or(&own),
             }));

@@ -4,7 +4,7 @@
 
 use datum::{Type, apart};
 
-use super::{ColumnDescriptor, ColumnId, IndexId, IndexKeyKind, TableDescriptor};
+use super::{ColumnDescriptor, ColumnId, IndexDescriptor, IndexId, IndexKeyKind, TableDescriptor};
 
 /// Values of `varchar(n)` and `char(n)` up to this length always lie in their rows.
 const SHORT_LENGTH_MAX: usize = 1000;
@@ -41,5 +41,15 @@ impl TableDescriptor {
     /// Its indexes, and then [`TableDescriptor::value_indexes`].
     pub fn stored_indexes(&self) -> impl Iterator<Item = IndexId> {
         self.indexes.iter().map(|index| index.id).chain(self.value_indexes())
+    }
+
+    /// The ascending ids at which a zone may begin in its storage, each with the index whose zone that is. Large values
+    /// lie among the secondary indexes, but have the zone of their rows.
+    pub fn zone_starts(&self) -> Vec<(IndexId, &IndexDescriptor)> {
+        let mut starts: Vec<_> = self.indexes.iter().map(|index| (index.id, index)).collect();
+        let rows = self.indexes.first().filter(|_| self.value_indexes().next().is_some());
+        starts.extend(rows.map(|rows| (apart::FIRST_INDEX, rows)));
+        starts.sort_by_key(|(id, _)| *id);
+        starts
     }
 }

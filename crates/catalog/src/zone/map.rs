@@ -8,8 +8,8 @@ use base::{Key, Span};
 
 use super::{DEFAULT, Home, SYSTEM, Zone, ZoneConfig};
 use crate::{
-    Descriptor, DescriptorId, IndexDescriptor, RegionPlace, RelationKind, ReservedZone, ShardGroup, Snapshot,
-    TableDescriptor, keys,
+    Descriptor, DescriptorId, IndexDescriptor, IndexId, RegionPlace, RelationKind, ReservedZone, ShardGroup,
+    Snapshot, TableDescriptor, keys,
 };
 
 /// The number of replicas of the system keys in a cluster with at least so many nodes.
@@ -194,13 +194,12 @@ impl ZoneMap {
 
 /// Where the indexes of a table begin that lie outside of shards, with their zones. The first begins with the table.
 fn index_starts(table: &TableDescriptor, of_table: &Zone, catalog: &Snapshot) -> Vec<(Key, Zone)> {
-    let mut indexes: Vec<_> = table.indexes.iter().filter(|index| table.shard_key(index).is_none()).collect();
-    indexes.sort_by_key(|index| index.id);
-    let start = |(n, index): (usize, &IndexDescriptor)| {
-        let spans = if n == 0 { table.spans() } else { table.index_spans(index.id) };
+    let indexes = table.zone_starts().into_iter().filter(|(_, index)| table.shard_key(index).is_none());
+    let start = |(n, (id, index)): (usize, (IndexId, &IndexDescriptor))| {
+        let spans = if n == 0 { table.spans() } else { table.index_spans(id) };
         (spans.start(), of_table.with(catalog.zone_config(index.oid).map(|(_, config)| config)))
     };
-    indexes.into_iter().enumerate().map(start).collect()
+    indexes.enumerate().map(start).collect()
 }
 
 #[cfg(test)]
@@ -296,6 +295,18 @@ mod tests {
         assert_eq!([&table(100), &table(101), &index, &table(102)].map(hours), [4, 25, 25, 4]);
         assert_eq!(hours(&Span::new(table(100).start, table(102).end)), 25, "the longest of a range");
         assert_eq!(hours(&keys::descriptors()), 25, "the catalog is kept as long as any table");
+    }
+
+    #[test]
+    fn large_values_have_the_zone_of_their_rows() {
+        let mut catalog = catalog(&[(1011, "num_replicas", "5"), (1012, "num_replicas", "7")]);
+        let mut table = TableDescriptor::clone(catalog.table_by_id(DescriptorId(101)).unwrap());
+        table.columns[0].ty = datum::ColumnType::plain(datum::Type::Text);
+        let indexes: Vec<IndexId> = table.stored_indexes().collect();
+        catalog.put(table.id, Descriptor::Table(table.into()));
+        let map = ZoneMap::new(&catalog, &Zone::default(), 3);
+        let replicas = indexes.into_iter().map(|index| map.at(&keys::index_span(101, index)).num_replicas);
+        assert_eq!(replicas.collect::<Vec<_>>(), [5, 7, 5]);
     }
 
     #[test]

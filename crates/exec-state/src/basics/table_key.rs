@@ -4,9 +4,10 @@ use base::Key;
 use base::encoding::take_u8;
 use catalog::access::Rights;
 use catalog::{
-    ColumnId, IndexDescriptor, KeyOwner, Place, RegionPlace, SessionCatalog, Snapshot, TableDescriptor,
+    ColumnDescriptor, ColumnId, IndexDescriptor, KeyOwner, Place, RegionPlace, SessionCatalog, Snapshot,
+    TableDescriptor,
 };
-use datum::{Datum, FormatSettings, Type};
+use datum::{Datum, FormatSettings, Type, apart};
 use sql::deparse::{self, Style};
 
 /// A key of a table, or a prefix of one.
@@ -14,6 +15,8 @@ pub struct TableKey<'c> {
     pub table: &'c TableDescriptor,
     /// `None`: the key is a prefix of all keys of the table.
     pub index: Option<&'c IndexDescriptor>,
+    /// For the key of a large value: its column. The other fields are then those of its row's key.
+    pub column: Option<&'c ColumnDescriptor>,
     /// The bucket, if the index has buckets.
     pub bucket: Option<u8>,
     /// The values in the order of the index, with their types. An entry of a secondary index ends with the primary key.
@@ -26,9 +29,12 @@ impl<'c> TableKey<'c> {
         let KeyOwner { storage, index, mut rest, .. } = KeyOwner::of(key.as_bytes())?;
         let table = catalog.snapshot.table_of_storage(catalog.database, storage)?;
         if index.is_none() && rest.is_empty() {
-            return Some(TableKey { table, index: None, bucket: None, values: Vec::new() });
+            return Some(TableKey { table, index: None, column: None, bucket: None, values: Vec::new() });
         }
-        let index = table.index(index?)?;
+        let (index, column) = match apart::column_of(index?) {
+            Some(id) => (table.indexes.first()?, table.columns.iter().find(|column| column.id == id)),
+            None => (table.index(index?)?, None),
+        };
         let layout = catalog::layout::row_layout(table, index.id)?;
         let bucket = layout.buckets.and_then(|_| take_u8(&mut rest).ok());
         let mut values = Vec::with_capacity(layout.key.len());
@@ -39,7 +45,7 @@ impl<'c> TableKey<'c> {
             let value = column.decode(&mut rest).ok()?;
             values.push((value, column.ty));
         }
-        Some(TableKey { table, index: Some(index), bucket, values })
+        Some(TableKey { table, index: Some(index), column, bucket, values })
     }
 
     /// The text `(a, b)=(1, 2)` of an index's key, as PostgreSQL shows it. `None` for a prefix, and for the hidden key of
@@ -129,7 +135,7 @@ pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> S
         Some((TableKey::decode(&Key::from(prefix), catalog)?, Some(hex(rest))))
     };
     let decoded = TableKey::decode(key, catalog).map(|whole| (whole, None)).or_else(in_index);
-    let Some((TableKey { table, index, bucket, values }, rest)) = decoded else {
+    let Some((TableKey { table, index, column, bucket, values }, rest)) = decoded else {
         return format!("/{}", hex(key.as_bytes()));
     };
     let values = values.iter().map(|(value, ty)| match value {
@@ -137,7 +143,13 @@ pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> S
         value => show(value, *ty, format),
     });
     let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
-    let names = [shard, Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
+    let index = match column {
+        Some(column) => Some(format!("large values of {}", column.name)),
+        // The beginning of their zone, or a dropped column.
+        None if apart::column_of_key(key.as_bytes()).is_some() => Some("large values".to_owned()),
+        None => index.map(|index| index.name.clone()),
+    };
+    let names = [shard, Some(table.name.clone()), index, bucket];
     names.into_iter().flatten().chain(values).chain(rest).map(|part| format!("/{part}")).collect()
 }
 

@@ -161,11 +161,12 @@ fn report(
     }
 }
 
-/// The keys of a table and of its secondary indexes. Its primary key has none of its own: it is the order of the rows.
+/// The keys of a table, with its large values, and of its secondary indexes. Its primary key has none of its own: it is
+/// the order of the rows.
 pub(crate) fn spans_of(table: &TableDescriptor) -> impl Iterator<Item = (DescriptorId, Span)> {
     let is_stored = table.kind == RelationKind::Table && !table.is_partitioned();
-    table.indexes.iter().enumerate().filter(move |_| is_stored).flat_map(move |(at, index)| {
-        let id = if at == 0 { table.id } else { index.oid };
-        table.index_spans(index.id).iter().map(move |span| (id, span))
+    table.stored_indexes().enumerate().filter(move |_| is_stored).flat_map(move |(at, index)| {
+        let id = table.indexes.get(at).filter(|_| at > 0).map_or(table.id, |secondary| secondary.oid);
+        table.index_spans(index).iter().map(move |span| (id, span))
     })
 }

@@ -120,7 +120,7 @@ fn outside_of_places(catalog: &Snapshot, database: DescriptorId) -> Vec<Span> {
     {
         let has_home =
             table.database == database && catalog.zone(table.id, &Zone::default(), 0).home.is_some();
-        for spans in table.indexes.iter().map(|index| table.index_spans(index.id)) {
+        for spans in table.stored_indexes().map(|index| table.index_spans(index)) {
             all.insert(spans.group.map_or_else(|| spans.hull(), ShardGroup::span), has_home);
         }
     }

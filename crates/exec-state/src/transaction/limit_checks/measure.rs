@@ -183,7 +183,7 @@ fn spans_of(owners: &Owners, catalog: &Snapshot) -> Vec<Span> {
         for table in catalog.tables(database).filter(|table| table.kind == RelationKind::Table) {
             if counts(table.id) {
                 // The entries of a dropped index or of a failed build stay in the table's span for a while.
-                spans.extend(table.indexes.iter().flat_map(|index| table.index_spans(index.id).iter()));
+                spans.extend(table.stored_indexes().flat_map(|index| table.index_spans(index).iter()));
             }
         }
         if counts(database) {

@@ -163,9 +163,9 @@ pub(super) fn zones_of(tables: &[LoadedTable], catalog: &Snapshot) -> Vec<Reserv
     let mut zones = Vec::new();
     for LoadedTable { new: table, .. } in tables {
         let own = config(table.id).or(&config(table.database));
-        zones.extend(table.indexes.iter().map(|index| ReservedZone {
+        zones.extend(table.zone_starts().into_iter().map(|(id, index)| ReservedZone {
             storage: table.storage_id,
-            index: Some(index.id),
+            index: Some(id),
             group: table.index_spans(index.id).group,
             config: config(index.oid).or(&own),
         }));
