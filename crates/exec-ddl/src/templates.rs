@@ -5,11 +5,12 @@ use std::sync::Arc;
 use catalog::{DatabaseDescriptor, DescriptorId, system};
 use datum::collation::Collation;
 use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::{Error, Result, apart};
+use exec_operators::dml::large_values::divided;
 use exec_state::basics::api::Severity;
 use proto::ScanRows;
 use restore::DatabaseCopy;
-use txn::ScanOptions;
+use txn::{Read, ScanOptions};
 
 use super::Ddl;
 
@@ -59,7 +60,7 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Copies rows, index entries and large objects as they are stored, except for the OIDs of copied objects.
+    /// Copies rows, large values, index entries and large objects as they are stored, except for the OIDs of copied objects.
     async fn copy_rows(&mut self, copy: &DatabaseCopy) -> Result<()> {
         let rewriter = copy.plan.rewriter(&copy.source)?;
         let moves = &copy.plan.moves;
@@ -72,9 +73,23 @@ impl Ddl<'_> {
             };
             for (key, value) in rows {
                 let at = moves.partition_point(|moved| moved.from.end <= key);
-                let (key, value) = rewriter.rewrite(at, key.as_bytes(), value)?;
-                let (key, value) = copy.oids.rewrite(key, value)?;
-                cx.tx.put(key, value)?;
+                let (moved, value) = rewriter.rewrite(at, key.as_bytes(), value)?;
+                match copy.oids.table_of(&moved) {
+                    // Its row may get another key, so it is copied with that row (LV2).
+                    Some(_) if apart::column_of_key(moved.as_bytes()).is_some() => {}
+                    Some((table, layout)) if apart::has_references(&value) => {
+                        let whole = cx.tx.whole_row(layout, &key, value, Read::Query).await?;
+                        let (key, whole) = copy.oids.rewrite(moved, whole)?;
+                        let (row, values) = divided(table, &key, whole, true)?;
+                        for (key, value) in values.into_iter().chain([(key, row)]) {
+                            cx.tx.put(key, value)?;
+                        }
+                    }
+                    _ => {
+                        let (key, value) = copy.oids.rewrite(moved, value)?;
+                        cx.tx.put(key, value)?;
+                    }
+                }
             }
             cx.yield_point().await?;
         }

@@ -54,7 +54,7 @@ impl Selection {
                     (it.large_objects, vec![keys::storage_span(it.large_objects)])
                 }
                 Some(Descriptor::Table(it)) if it.kind == RelationKind::Table => {
-                    let spans = it.indexes.iter().flat_map(|index| it.index_spans(index.id).to_vec());
+                    let spans = it.stored_indexes().flat_map(|index| it.index_spans(index).to_vec());
                     (it.storage_id, spans.collect())
                 }
                 _ => continue,

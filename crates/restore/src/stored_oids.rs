@@ -5,6 +5,7 @@
 //! and its copy. Where something stored may depend on the number itself, all values stay as they are.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use base::Key;
 use bytes::Bytes;
@@ -23,26 +24,38 @@ pub struct StoredOids {
     ids: BTreeMap<DescriptorId, DescriptorId>,
     /// The indexes of the copy that store such values.
     indexes: Vec<(RowLayout, Decoder)>,
+    /// The tables whose rows have them, with the layouts of these rows.
+    tables: Vec<(Arc<TableDescriptor>, RowLayout)>,
 }
 
 impl StoredOids {
     /// `None` if the values must stay as they are.
     pub(super) fn new(draft: &Draft) -> Option<StoredOids> {
         let mut indexes = Vec::new();
+        let mut tables = Vec::new();
         for table in draft.tables().filter_map(|table| draft.catalog.table_by_id(table.id)) {
             if depends_on_numbers(table) {
                 return None;
             }
             let layouts = table.indexes.iter().filter_map(|index| layout::row_layout(table, index.id));
             for layout in layouts.filter(|layout| columns(layout).any(|(_, ty)| has_names(ty))) {
+                if table.row_spans().contains(&layout.prefix) {
+                    tables.push((table.clone(), layout.clone()));
+                }
                 let decoder = layout.decoder(None);
                 indexes.push((layout, decoder));
             }
         }
-        Some(StoredOids { ids: draft.ids.restored.clone(), indexes })
+        Some(StoredOids { ids: draft.ids.restored.clone(), indexes, tables })
     }
 
-    /// The final form of a row or an index entry, whose key lies in the copy already.
+    /// For a key of the copy: its table and the layout of that table's rows, if [`StoredOids::rewrite`] changes these.
+    pub fn table_of(&self, key: &Key) -> Option<(&TableDescriptor, &RowLayout)> {
+        let found = self.tables.iter().find(|(table, _)| table.spans().contains(key.as_bytes()));
+        found.map(|(table, layout)| (&**table, layout))
+    }
+
+    /// The final form of a whole row or an index entry, whose key lies in the copy already.
     ///
     /// # Errors
     /// XX001 if it cannot be decoded.

@@ -130,7 +130,7 @@ impl Service {
                     }
                 }
                 PartKind::IndexEntries => output.totals.index_entries += 1,
-                PartKind::LargeObjects | PartKind::System => {}
+                PartKind::LargeValues | PartKind::LargeObjects | PartKind::System => {}
             }
             if let (true, Some(value)) = (details.layer.is_full(), &entry.value) {
                 add_sum(&mut output.sums, sum.take_if(|(of, _)| *of != part));

@@ -136,6 +136,7 @@ impl Progress {
             }
             match plan.moves[run[0]].is_rows {
                 true => self.totals.rows += run.len() as u64,
+                false if datum::apart::column_of_key(first.as_bytes()).is_some() => {}
                 false => self.totals.index_entries += run.len() as u64,
             }
             done += run.len();

@@ -78,6 +78,8 @@ pub enum PartKind {
     Rows(DescriptorId),
     /// The entries of one index.
     IndexEntries,
+    /// The values of one column that lie [apart](datum::apart) from their rows.
+    LargeValues,
     /// The large objects of one database.
     LargeObjects,
     /// States of sequences, statistics, or the counter of ids.
@@ -174,9 +176,13 @@ impl Scope {
                 Some(Descriptor::Table(table))
                     if with_data.contains(id) && table.kind == RelationKind::Table =>
                 {
-                    for (at, index) in table.indexes.iter().enumerate() {
-                        let kind = if at == 0 { PartKind::Rows(*id) } else { PartKind::IndexEntries };
-                        parts.extend(table.index_spans(index.id).iter().map(|span| Part { span, kind }));
+                    for (at, index) in table.stored_indexes().enumerate() {
+                        let kind = match at {
+                            0 => PartKind::Rows(*id),
+                            _ if at < table.indexes.len() => PartKind::IndexEntries,
+                            _ => PartKind::LargeValues,
+                        };
+                        parts.extend(table.index_spans(index).iter().map(|span| Part { span, kind }));
                     }
                     let [_, background] = keys::background_statistics(*id);
                     system.extend([keys::statistics(*id), background]);
