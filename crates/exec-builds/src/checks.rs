@@ -26,8 +26,8 @@ base::threshold! {
     LOOKUPS: usize = 1024, Count "ddl.foreign_key_lookups", drawn 1..=16;
 }
 
-/// The options of a scan that returns the first row for which a condition is false, with all columns. `None` if a
-/// leaseholder cannot evaluate the condition.
+/// The options of a scan that returns the first row for which a condition is false. Other columns than those of the
+/// condition are NULL if their values can be large. `None` if a leaseholder cannot evaluate the condition.
 pub fn first_violation(
     table: &Arc<TableDescriptor>,
     condition: &Expr,
@@ -45,7 +45,11 @@ pub fn first_violation(
     if condition.any(&is_forbidden) {
         return Ok(None);
     }
-    let columns = table.columns.iter().enumerate().map(|(at, column)| Expr::Column(at as u32, column.ty.ty));
+    let read = condition.columns();
+    let columns = table.columns.iter().zip(0_u32..).map(|(column, at)| {
+        let is_left_out = column.may_lie_apart() && !read.contains(&at);
+        if is_left_out { Expr::Const(Datum::Null, column.ty.ty) } else { Expr::Column(at, column.ty.ty) }
+    });
     let program = Program {
         layout: cx.layout(table)?.primary.clone(),
         filter: Some(Expr::Not(Box::new(condition.clone()))),

@@ -12,7 +12,7 @@ use catalog::{Generated, IndexId, TableLayout};
 use datum::row::Decoder;
 use datum::{Datum, RowLayout};
 use sql_eval::{EvalContext, Expr};
-use txn::Entries;
+use txn::{Entries, WantedValues};
 
 pub(super) struct Converter {
     decoder: Decoder,
@@ -91,6 +91,11 @@ impl Converter {
         let decoder =
             source.decoder_into(source.width as usize, |column| needed.contains(&column).then_some(column));
         Some(Converter { decoder, targets })
+    }
+
+    /// The large values that it reads in rows with this layout.
+    pub fn wanted(&self, source: &RowLayout) -> WantedValues {
+        WantedValues::new(source, |column| self.decoder.needs_column(column), &[])
     }
 
     /// The entries of these rows. `None` after any error.

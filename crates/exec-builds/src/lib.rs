@@ -10,6 +10,7 @@
 //! |---|---|
 //! | `context.rs`, `portable.rs` | a statement's catalog, settings and expressions, at any node |
 //! | `task.rs`, `row_mapper.rs`, `converter.rs`, `checks.rs` | what a step does with rows |
+//! | `large_values.rs` | fetches the large values of rows, and stores those of a rewrite |
 //! | `stages.rs`, `pieces.rs` | the copy: the job's runner, and its pieces |
 //! | `spread.rs`, `target_writer.rs` | ranges for the new keys, and their way there |
 //! | `rounds.rs` | applies the changes of writers |
@@ -21,6 +22,7 @@ pub mod checks;
 mod context;
 mod converter;
 mod drain;
+mod large_values;
 mod partner;
 mod pause;
 pub mod pieces;
@@ -37,7 +39,7 @@ use std::sync::atomic::Ordering;
 
 use catalog::{DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::{Error, Result, apart};
 use exec_state::node::Node;
 use exec_state::session::SessionShared;
 use exec_state::transaction::Tx;
@@ -53,7 +55,7 @@ pub use suspension::{locks_against_writers, split_locks};
 /// The name of the kind of job.
 pub const KIND: &str = "SCHEMA CHANGE";
 /// A table with wide rows is large sooner: so many bytes count as one row.
-const ROW_BYTES: usize = 1024;
+const ROW_BYTES: u64 = 1024;
 const NEEDS_BLOCKING: &str = "this change of the schema cannot run beside writers";
 
 /// Whether this node can change schemas online.
@@ -93,7 +95,9 @@ pub async fn count_rows(tx: &mut Tx, table: &TableDescriptor, most: u64) -> Resu
         let mut scan = tx.uncounted_scans().scan(span.clone(), options.clone());
         while found < most {
             let Some(ScanRows::Raw(rows)) = tx.next_page(&mut scan).await? else { break };
-            found += rows.iter().map(|(_, value)| 1 + (value.len() / ROW_BYTES) as u64).sum::<u64>();
+            for (_, value) in &rows {
+                found += 1 + apart::referenced_bytes(value).saturating_add(value.len() as u64) / ROW_BYTES;
+            }
         }
     }
     Ok(found.min(most))

@@ -9,6 +9,7 @@ use admission::charged;
 use base::map::HashSet;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
+use datum::apart;
 use exec_state::basics::error::corrupt;
 use exec_state::basics::key_sums::{Sums, hash};
 use exec_state::session::builds::records::Checkpoint;
@@ -19,6 +20,7 @@ use txn::Entries;
 
 use super::context::BuildContext;
 use super::converter::Converter;
+use super::large_values::Divider;
 use super::target_writer::TargetWriter;
 use super::task::{Moment, Task, size_of_rows};
 
@@ -122,29 +124,37 @@ impl Piece<'_> {
         super::rounds::expect_round(&context.node, span.clone(), read_ts).await?;
         let mut pages = task.pages(span, read_ts).await?;
         let converter = Arc::new(task.converter(&pages.view.cx())?);
-        let mut page = pages.next().await?;
+        let source = pages.view.cx().layout(&task.table)?;
+        let converted_values = (*converter).as_ref().map(|converter| converter.wanted(&source.primary));
+        let wanted = converted_values.as_ref().unwrap_or(&task.all_values);
+        let mut page = pages.next_with(wanted).await?;
         while let Some(rows) = page {
             let bounds = rows.first().zip(rows.last());
             let Some(read) =
                 bounds.map(|(first, last)| Span::new(Key::from(first.0.as_bytes()), last.0.next()))
             else {
-                page = pages.next().await?;
+                page = pages.next_with(wanted).await?;
                 continue;
             };
-            self.report(size_of_rows(&rows));
+            self.report(pages.stored_bytes);
             // Another thread converts this page while the next one is read.
             let converter = converter.clone();
-            let converting =
-                context.node.env.run_blocking(charged(move || convert((*converter).as_ref(), rows)));
-            let (converted, next) = futures::future::join(converting, pages.next()).await;
+            let divider = Divider::new(task.step);
+            let converting = context
+                .node
+                .env
+                .run_blocking(charged(move || convert((*converter).as_ref(), &divider, rows)));
+            let (converted, next) = futures::future::join(converting, pages.next_with(wanted)).await;
             let (entries, sums) = match converted {
                 Ok(converted) => converted,
                 Err(rows) => {
                     let mut entries = Entries::default();
-                    for entry in task.entries(&rows, &mut pages.view).await? {
+                    for entry in task.entries(&rows, read_ts, &mut pages.view).await? {
                         entries.push(entry.key.as_bytes(), &entry.value);
                     }
-                    context.node.env.run_blocking(charged(move || with_sums(entries))).await
+                    let divider = Divider::new(task.step);
+                    let dividing = charged(move || divider.divide_all(entries).map(with_sums));
+                    context.node.env.run_blocking(dividing).await?
                 }
             };
             self.count(&sums, entries.bytes());
@@ -183,6 +193,10 @@ impl Piece<'_> {
     async fn end_run(&mut self, task: &Task<'_>, end: Key) -> Result<()> {
         let Some(start) = self.unsaved_from.take() else { return Ok(()) };
         let Some(twice) = self.writer.end_run().await? else { return Ok(()) };
+        // Rows with one key give their large values one key too.
+        let primary =
+            task.written.indexes.first().filter(|_| apart::column_of_key(twice.as_bytes()).is_some());
+        let twice = primary.map_or(twice.clone(), |primary| apart::row_key(twice.as_bytes(), primary.id));
         let read_ts = self.moment.of(task.step.derived.source);
         Err(find_duplicate(task, Span::new(start, end), read_ts, &|key| *key == twice).await?.into())
     }
@@ -209,9 +223,11 @@ impl Piece<'_> {
 /// The entries of rows. It gives the rows back if they need a session.
 fn convert(
     converter: Option<&Converter>,
+    divider: &Divider,
     rows: Vec<(Key, Bytes)>,
 ) -> std::result::Result<(Entries, Sums), Vec<(Key, Bytes)>> {
-    converter.and_then(|converter| converter.convert(&rows)).map(with_sums).ok_or(rows)
+    let entries = converter.and_then(|converter| converter.convert(&rows));
+    entries.and_then(|entries| divider.divide_all(entries).ok()).map(with_sums).ok_or(rows)
 }
 
 fn with_sums(entries: Entries) -> (Entries, Sums) {
@@ -228,11 +244,11 @@ pub(super) async fn find_duplicate(
     is_suspect: &(dyn Fn(&Key) -> bool + Sync),
 ) -> datum::Result<datum::Error> {
     let (mut pages, mut seen) = (task.pages(span, at).await?, HashSet::default());
-    while let Some(rows) = pages.next().await? {
-        for entry in task.entries(&rows, &mut pages.view).await? {
+    while let Some(rows) = pages.next_with(&task.all_values).await? {
+        for entry in task.entries(&rows, at, &mut pages.view).await? {
             if is_suspect(&entry.key) && !seen.insert(hash(&entry.key, &[])) {
                 let row = rows.get(entry.row).ok_or_else(|| corrupt("an entry has no row"))?;
-                return task.duplicate(row, &entry.key, &mut pages.view).await;
+                return task.duplicate(row, &entry.key, at).await;
             }
         }
     }

@@ -11,8 +11,8 @@ use base::map::{HashMap, HashSet};
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use catalog::{DescriptorId, TableSpans};
-use datum::Error;
 use datum::error::sqlstate;
+use datum::{Error, apart};
 use exec_operators::RoutineRunner;
 use exec_state::basics::conflict::serialization_failure;
 use exec_state::basics::error::{corrupt, from_txn};
@@ -25,6 +25,7 @@ use jobs::{JobId, Jobs, Result, Standing, decode, encode};
 use txn::{ExportOptions, ExportStream, OwnWrites, Read, TxnOptions};
 
 use super::context::BuildContext;
+use super::large_values::Divider;
 use super::task::{Entry, Moment, Task};
 
 /// The pause after an error of the cluster.
@@ -152,7 +153,14 @@ impl Changes {
                 self.waiting.push_back((version.key, version.value));
             }
         }
-        Ok(self.waiting.drain(..self.waiting.len().min(self.rows_max)).collect())
+        // The large values of a batch are fetched, and a rewrite holds them until it has written the batch.
+        let (mut count, mut referenced) = (0, 0_u64);
+        while count < self.waiting.len().min(self.rows_max) && referenced < BATCH_BYTES.get() {
+            let value = self.waiting[count].1.as_deref().unwrap_or_default();
+            referenced = referenced.saturating_add(apart::referenced_bytes(value));
+            count += 1;
+        }
+        Ok(self.waiting.drain(..count).collect())
     }
 
     fn is_done(&self) -> bool {
@@ -167,8 +175,9 @@ struct Delta {
     /// Keys that their rows had before too, with another value.
     replaced: Vec<Entry>,
     added: Vec<Entry>,
-    /// The rows of `added`.
+    /// The rows of `added`, and the time at which the source had them.
     rows: Vec<(Key, Bytes)>,
+    read_ts: Timestamp,
 }
 
 /// The round of one job.
@@ -227,7 +236,7 @@ impl JobRound<'_> {
             };
             open.resume = last.next();
             self.changes += if open.is_inserting { 0 } else { batch.len() };
-            let mut delta = delta(task, batch, after).await?;
+            let mut delta = delta(task, batch, after, open.upto).await?;
             let is_whole = std::mem::take(&mut is_fresh) && changes.is_done();
             if is_whole {
                 (self.state.positions[at].source, self.state.open) = (open.upto, None);
@@ -302,7 +311,7 @@ impl JobRound<'_> {
                 let pairs =
                     batch.into_iter().zip(old).filter_map(|((key, new), old)| Some(((key, old?), new)));
                 let pairs: Vec<_> = pairs.collect();
-                let removed = task.removed_keys(DescriptorId(*table), &pairs, &mut view)?;
+                let removed = task.removed_keys(DescriptorId(*table), &pairs, upto, &mut view).await?;
                 searches += removed.len();
                 if searches > SEARCHES_MAX && !task.finds_references() {
                     return Ok(task.check_span(&task.step.source, moment).await?);
@@ -321,7 +330,7 @@ impl JobRound<'_> {
         if checkpoint_of(self.id, Jobs::standing_in(&mut txn, self.id).await?)? != self.stored {
             return Err(jobs::Error::Interrupted(serialization_failure()));
         }
-        let Delta { removed, replaced, added, rows } = delta;
+        let Delta { removed, replaced, added, rows, read_ts } = delta;
         let keys: Vec<Key> = removed.iter().chain(&replaced).chain(&added).map(|it| it.key.clone()).collect();
         let found = txn.get(&keys, None).await?;
         if let Some(task) = task {
@@ -333,16 +342,24 @@ impl JobRound<'_> {
                 (removed.iter().map(|entry| &entry.key).collect(), HashSet::default());
             for (entry, stored) in added.iter().zip(absent) {
                 if stored.is_some() && !freed.contains(&entry.key) || !taken.insert(&entry.key) {
-                    let mut view = task.view(now(&self.context.node).await?).await?;
-                    return Err(task.duplicate(&rows[entry.row], &entry.key, &mut view).await?.into());
+                    return Err(task.duplicate(&rows[entry.row], &entry.key, read_ts).await?.into());
                 }
             }
-        }
-        for entry in removed {
-            txn.delete(entry.key)?;
-        }
-        for entry in replaced.into_iter().chain(added) {
-            txn.put(entry.key, entry.value)?;
+            // LV4
+            for (key, stored) in keys.iter().zip(present.iter().flatten()) {
+                for (column, _) in apart::references(stored)? {
+                    txn.delete(apart::key(key.as_bytes(), column))?;
+                }
+            }
+            for entry in &removed {
+                txn.delete(entry.key.clone())?;
+            }
+            let divider = Divider::new(task.step);
+            for entry in replaced.iter().chain(&added) {
+                for (key, value) in divider.divide(entry.key.clone(), entry.value.clone())? {
+                    txn.put(key, value)?;
+                }
+            }
         }
         let next = encode(&Checkpoint::Following(self.state.clone()));
         Jobs::save_in(&mut txn, self.id, next.clone())?;
@@ -355,11 +372,12 @@ impl JobRound<'_> {
     }
 }
 
-/// Compares the keys that rows gave at `after` with those that their new versions give.
+/// Compares the keys that rows gave at `after` with those that their new versions at `upto` give.
 async fn delta(
     task: &Task<'_>,
     changes: Vec<(Key, Option<Bytes>)>,
     after: Timestamp,
+    upto: Timestamp,
 ) -> datum::Result<Delta> {
     let mut view = task.view(after).await?;
     let keys: Vec<Key> = changes.iter().map(|(key, _)| key.clone()).collect();
@@ -367,7 +385,8 @@ async fn delta(
     let old_rows: Vec<_> =
         keys.into_iter().zip(stored).filter_map(|(key, value)| Some((key, value?))).collect();
     let rows: Vec<_> = changes.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
-    let (old, new) = (task.entries(&old_rows, &mut view).await?, task.entries(&rows, &mut view).await?);
+    let old = task.entries(&old_rows, after, &mut view).await?;
+    let new = task.entries(&rows, upto, &mut view).await?;
     let mut delta = Delta::default();
     let mut left: HashMap<&Key, &Entry> = old.iter().map(|entry| (&entry.key, entry)).collect();
     for entry in new {
@@ -382,5 +401,5 @@ async fn delta(
     }
     let is_left = |entry: &&Entry| left.contains_key(&entry.key);
     delta.removed = old.iter().filter(is_left).cloned().collect();
-    Ok(Delta { rows, ..delta })
+    Ok(Delta { rows, read_ts: upto, ..delta })
 }

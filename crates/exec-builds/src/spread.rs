@@ -3,7 +3,7 @@
 
 use base::Key;
 use catalog::Place;
-use datum::Result;
+use datum::{Result, apart};
 use exec_state::transaction::analyzer::sample_source::{SampleSource, stored_rows};
 use proto::BoxFuture;
 
@@ -57,7 +57,9 @@ async fn range_starts(context: &BuildContext, step: usize, moment: Moment) -> Re
         }
     };
     let row_bytes = super::task::size_of_rows(&first) as f64 / first.len() as f64;
-    let sample_bytes = SAMPLE_BYTES_MAX.min(SAMPLE_ROWS * row_bytes);
+    let referenced: f64 = first.iter().map(|(_, value)| apart::referenced_bytes(value) as f64).sum();
+    let whole_bytes = row_bytes + referenced / first.len() as f64;
+    let sample_bytes = row_bytes * SAMPLE_ROWS.min(SAMPLE_BYTES_MAX / whole_bytes);
     let share = (sample_bytes * source.scale / source.table_bytes as f64).min(1.0);
     let mut view = pages.view;
     let mut scan = source.scan(&mut view.cx().tx, share);
@@ -65,7 +67,7 @@ async fn range_starts(context: &BuildContext, step: usize, moment: Moment) -> Re
     loop {
         let page = scan.next_page(&mut view.cx().tx).await?;
         let Some(page) = page else { break };
-        keys.extend(task.sample_keys(&stored_rows(page)?, &mut view).await?);
+        keys.extend(task.sample_keys(&stored_rows(page)?, read_ts, &mut view).await?);
     }
     let target_bytes =
         (keys.iter().map(|(_, bytes)| *bytes).sum::<u64>() as f64 * source.scale / share) as u64;
@@ -73,7 +75,9 @@ async fn range_starts(context: &BuildContext, step: usize, moment: Moment) -> Re
     let mut starts =
         node.env.run_blocking(move || quantiles(keys, RANGES_MAX.min(target_bytes / range_bytes))).await;
     if !starts.is_empty() {
-        starts.extend(task.step.targets.iter().map(|target| target.start.clone()));
+        let of_targets = task.step.targets.iter().map(|target| target.start.clone());
+        // Most columns that may have large values have none.
+        starts.extend(of_targets.filter(|start| apart::column_of_key(start.as_bytes()).is_none()));
     }
     // The ranges of shards belong to their whole group.
     starts.retain(|start| Place::shard_around(start).is_none());

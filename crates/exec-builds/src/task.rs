@@ -12,16 +12,17 @@ use exec_operators::dml::writer::row_value;
 use exec_operators::dml::{RowWriter, exclusion, foreign_keys, inverted, regional_keys, unique, violation};
 use exec_operators::{AsOwner, Cx};
 use exec_state::basics::error::corrupt;
+use exec_state::node::Node;
 use exec_state::session::builds::records::{Step, Work};
 use exec_state::transaction::kv::SpanScan;
 use proto::ScanRows;
 use sql_eval::Expr;
-use txn::ScanOptions;
+use txn::{ScanOptions, WantedValues};
 
 use super::checks::{self, ForeignKeyCheck};
 use super::context::{BuildContext, View};
 use super::converter::Converter;
-use super::{RowMapper, portable};
+use super::{RowMapper, large_values, portable};
 
 base::threshold! {
     /// The rows that an online build evaluates before other tasks may run.
@@ -57,7 +58,9 @@ pub(super) struct Task<'c> {
     pub step: &'c Step,
     pub table: Arc<TableDescriptor>,
     /// The table whose keys it writes.
-    written: Arc<TableDescriptor>,
+    pub written: Arc<TableDescriptor>,
+    /// All large values of its source.
+    pub all_values: WantedValues,
     catalog: Arc<Snapshot>,
 }
 
@@ -65,6 +68,12 @@ pub(super) struct Task<'c> {
 pub(super) struct Pages<'c> {
     pub view: View<'c>,
     scan: SpanScan,
+    node: &'c Node,
+    read_ts: Timestamp,
+    /// The rest of the last page of [`Pages::next_with`].
+    waiting: Vec<(Key, Bytes)>,
+    /// The size of the rows that it has returned last, without their large values.
+    pub stored_bytes: usize,
 }
 
 impl Pages<'_> {
@@ -76,6 +85,19 @@ impl Pages<'_> {
             Some(_) => Err(corrupt("a scan without a program returned rows of a program")),
             None => Ok(None),
         }
+    }
+
+    /// The next rows, with some of their large values. These may make several parts of one page.
+    pub async fn next_with(&mut self, wanted: &WantedValues) -> Result<Option<Vec<(Key, Bytes)>>> {
+        if self.waiting.is_empty() {
+            let Some(page) = self.next().await? else { return Ok(None) };
+            self.waiting = page;
+        }
+        let count = wanted.rows_in_part(&self.waiting);
+        let mut rows: Vec<(Key, Bytes)> = self.waiting.drain(..count).collect();
+        self.stored_bytes = size_of_rows(&rows);
+        large_values::fetch(self.node, &mut rows, wanted, self.read_ts).await?;
+        Ok(Some(rows))
     }
 }
 
@@ -94,7 +116,9 @@ impl<'c> Task<'c> {
             }
             _ => {}
         }
-        Ok(Task { context, step, table, written, catalog: Arc::new(catalog) })
+        let rows = table.indexes.first().and_then(|index| catalog::layout::row_layout(&table, index.id));
+        let all_values = WantedValues::all(&rows.ok_or_else(|| corrupt("a table has no primary index"))?);
+        Ok(Task { context, step, table, written, all_values, catalog: Arc::new(catalog) })
     }
 
     pub async fn view(&self, at: Timestamp) -> Result<View<'c>> {
@@ -106,7 +130,14 @@ impl<'c> Task<'c> {
         let mut view = self.view(at).await?;
         let options = ScanOptions { untracked: true, ..ScanOptions::default() };
         let scan = view.cx().tx.scan_spans(TableSpans::within(&span), options);
-        Ok(Pages { view, scan })
+        Ok(Pages { view, scan, node: &self.context.node, read_ts: at, waiting: Vec::new(), stored_bytes: 0 })
+    }
+
+    /// The first of some rows that the source had at this timestamp, with all their large values.
+    async fn first_whole(&self, rows: &[(Key, Bytes)], read_ts: Timestamp) -> Result<Vec<(Key, Bytes)>> {
+        let mut part = rows[..self.all_values.rows_in_part(rows)].to_vec();
+        large_values::fetch(&self.context.node, &mut part, &self.all_values, read_ts).await?;
+        Ok(part)
     }
 
     /// A faster way to the same entries, if the step has one.
@@ -129,36 +160,56 @@ impl<'c> Task<'c> {
     }
 
     /// About the keys that these rows give, each with the size of its entry. It draws nothing from a sequence (IB2).
-    pub async fn sample_keys(&self, rows: &[(Key, Bytes)], view: &mut View<'_>) -> Result<Vec<(Key, u64)>> {
+    pub async fn sample_keys(
+        &self,
+        rows: &[(Key, Bytes)],
+        read_ts: Timestamp,
+        view: &mut View<'_>,
+    ) -> Result<Vec<(Key, u64)>> {
         let weighed = |key: Key, value: &Bytes| {
             let bytes = key.as_bytes().len() + value.len();
             (key, bytes as u64)
         };
         let Work::Rewrite { values, .. } = &self.step.work else {
-            let entries = self.entries(rows, view).await?;
+            let entries = self.entries(rows, read_ts, view).await?;
             return Ok(entries.into_iter().map(|entry| weighed(entry.key, &entry.value)).collect());
         };
-        let cx = view.cx();
-        let layout = cx.layout(&self.written)?;
+        let layout = view.cx().layout(&self.written)?;
         let values = expressions(values)?;
         let mut new = vec![Datum::Null; values.len()];
         let mut keys = Vec::with_capacity(rows.len());
-        for (old, (_, stored)) in decode(&self.table, rows, &cx)?.iter().zip(rows) {
-            // The values of a new key are not volatile: an earlier step has stored such values.
-            for &at in &layout.key_ordinals {
-                new[at] = values[at].as_ref().map_or(Ok(Datum::Null), |value| value.eval(old, &cx.eval()))?;
+        while keys.len() < rows.len() {
+            let rest = &rows[keys.len()..];
+            let part = self.first_whole(rest, read_ts).await?;
+            let cx = view.cx();
+            for (old, (_, stored)) in decode(&self.table, &part, &cx)?.iter().zip(rest) {
+                // The values of a new key are not volatile: an earlier step has stored such values.
+                for &at in &layout.key_ordinals {
+                    new[at] =
+                        values[at].as_ref().map_or(Ok(Datum::Null), |value| value.eval(old, &cx.eval()))?;
+                }
+                keys.push(weighed(layout.row_key(&new)?, stored));
             }
-            keys.push(weighed(layout.row_key(&new)?, stored));
         }
         Ok(keys)
     }
 
-    /// The keys that these rows of the source give. Those of one row are neighbours.
-    pub async fn entries(&self, rows: &[(Key, Bytes)], view: &mut View<'_>) -> Result<Vec<Entry>> {
+    /// The keys that rows of the source give, which it had at `read_ts`. Those of one row are neighbours. The rows of a
+    /// rewrite are whole.
+    pub async fn entries(
+        &self,
+        rows: &[(Key, Bytes)],
+        read_ts: Timestamp,
+        view: &mut View<'_>,
+    ) -> Result<Vec<Entry>> {
         let mut entries = Vec::with_capacity(rows.len());
-        for (chunk, first) in rows.chunks(CHUNK_ROWS.get()).zip((0..).step_by(CHUNK_ROWS.get())) {
-            let made = self.add_entries(chunk, first, &mut entries, &mut view.cx()).await;
+        let mut first = 0;
+        while first < rows.len() {
+            let end = rows.len().min(first + CHUNK_ROWS.get());
+            let chunk = self.first_whole(&rows[first..end], read_ts).await?;
+            let made = self.add_entries(&chunk, first, &mut entries, &mut view.cx()).await;
             view.checked(made)?;
+            first += chunk.len();
         }
         Ok(entries)
     }
@@ -211,10 +262,12 @@ impl<'c> Task<'c> {
         }
     }
 
-    /// The error for a row of the source that gives a key which another row gives too.
-    pub async fn duplicate(&self, row: &(Key, Bytes), key: &Key, view: &mut View<'_>) -> Result<Error> {
+    /// The error for a row of the source at `read_ts` that gives a key which another row gives too.
+    pub async fn duplicate(&self, row: &(Key, Bytes), key: &Key, read_ts: Timestamp) -> Result<Error> {
+        let whole = self.first_whole(std::slice::from_ref(row), read_ts).await?;
+        let mut view = self.view(read_ts).await?;
         let mut cx = view.cx();
-        let rows = self.written_rows(std::slice::from_ref(row), &mut cx).await?;
+        let rows = self.written_rows(&whole, &mut cx).await?;
         let has_key = |id: &IndexId| self.written.index_spans(*id).contains(key.as_bytes());
         let index =
             self.written.indexes.iter().filter(|index| index.unique).map(|index| index.id).find(has_key);
@@ -232,11 +285,16 @@ impl<'c> Task<'c> {
     /// Checks rows of the source, for a step that writes nothing.
     pub async fn check(&self, rows: &[(Key, Bytes)], moment: Moment) -> Result<()> {
         let mut view = self.view(moment.of(self.step.derived.lookups)).await?;
-        let checked = self.check_regions(rows, &mut view.cx()).await;
-        view.checked(checked)?;
-        for chunk in rows.chunks(CHUNK_ROWS.get()) {
-            let checked = self.check_chunk(chunk, &mut view.cx()).await;
+        let mut rest = rows;
+        while !rest.is_empty() {
+            let part = self.first_whole(rest, moment.of(self.step.derived.source)).await?;
+            rest = &rest[part.len()..];
+            let checked = self.check_regions(&part, &mut view.cx()).await;
             view.checked(checked)?;
+            for chunk in part.chunks(CHUNK_ROWS.get()) {
+                let checked = self.check_chunk(chunk, &mut view.cx()).await;
+                view.checked(checked)?;
+            }
         }
         Ok(())
     }
@@ -358,20 +416,35 @@ impl<'c> Task<'c> {
     }
 
     /// The keys that a foreign key could reference in these old rows of one of its tables, and cannot in the new ones.
-    pub fn removed_keys(
+    /// The view has given the old rows, and the new ones are those at `upto`.
+    pub async fn removed_keys(
         &self,
         referenced: DescriptorId,
         changes: &[((Key, Bytes), Option<Bytes>)],
+        upto: Timestamp,
         view: &mut View<'_>,
     ) -> Result<Vec<Vec<Datum>>> {
-        let (cx, mut removed) = (view.cx(), Vec::new());
-        let (table, columns) = foreign_keys::referenced_in(&self.table, referenced, &cx)?;
-        let values = |key: &Key, value: &Bytes| -> Result<Vec<Datum>> {
-            let rows = decode(&table, &[(key.clone(), value.clone())], &cx)?;
-            Ok(rows.first().map(|row| foreign_keys::values_of(&table, &columns, row)).unwrap_or_default())
+        let (table, columns) = foreign_keys::referenced_in(&self.table, referenced, &view.cx())?;
+        let layout = view.cx().layout(&table)?;
+        let after = view.cx().tx.read_ts();
+        let mut old_rows: Vec<(Key, Bytes)> = changes.iter().map(|(old, _)| old.clone()).collect();
+        let mut new_rows: Vec<(Key, Bytes)> =
+            changes.iter().filter_map(|((key, _), new)| Some((key.clone(), new.clone()?))).collect();
+        let wanted = WantedValues::new(&layout.primary, |column| columns.contains(&column), &[]);
+        large_values::fetch(&self.context.node, &mut old_rows, &wanted, after).await?;
+        large_values::fetch(&self.context.node, &mut new_rows, &wanted, upto).await?;
+        let needed: Vec<bool> = table.columns.iter().map(|column| columns.contains(&column.id)).collect();
+        let decoder = layout.primary.decoder(Some(&needed));
+        let values = |(key, value): &(Key, Bytes)| -> Result<Vec<Datum>> {
+            let mut row = Vec::new();
+            decoder.decode(key.as_bytes(), value, &mut row)?;
+            Ok(foreign_keys::values_of(&table, &columns, &row))
         };
-        for ((key, old), new) in changes {
-            let (old, new) = (values(key, old)?, new.as_ref().map(|new| values(key, new)).transpose()?);
+        let mut new_rows = new_rows.iter().peekable();
+        let mut removed = Vec::new();
+        for row in &old_rows {
+            let old = values(row)?;
+            let new = new_rows.next_if(|new| new.0 == row.0).map(values).transpose()?;
             if !old.iter().any(Datum::is_null)
                 && new.is_none_or(|new| !foreign_keys::are_identical(&old, &new))
             {

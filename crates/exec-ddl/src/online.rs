@@ -10,7 +10,7 @@ use catalog::{
     Snapshot, TableDescriptor, layout,
 };
 use datum::volatility::Volatility;
-use datum::{Datum, Result};
+use datum::{Datum, Result, apart};
 use exec_builds::portable::{expr_bytes, table_bytes};
 use exec_builds::stages;
 use exec_operators::dml::foreign_keys;
@@ -178,6 +178,16 @@ fn keeps_key(old: &TableDescriptor, new: &TableDescriptor, values: &[Option<Expr
         .eq(layout::declared_key_ordinals(old).into_iter().map(Some))
 }
 
+fn is_volatile(value: &Option<Expr>) -> bool {
+    value.as_ref().is_none_or(|it| it.volatility() == Volatility::Volatile)
+}
+
+/// Whether a rewrite with these values may give the column at this position another value each time.
+fn has_volatile_value(new: &TableDescriptor, at: usize, values: &[Option<Expr>]) -> bool {
+    let is_generated = matches!(new.columns[at].generated, Generated::Stored { .. });
+    if is_generated { values.iter().any(is_volatile) } else { is_volatile(&values[at]) }
+}
+
 fn has_entries(index: &IndexDescriptor) -> bool {
     index.is_ordered() || index.is_inverted() || index.is_exclusion()
 }
@@ -342,12 +352,8 @@ impl Ddl<'_> {
         if values.iter().flatten().any(|value| needs_session(value, has_temporary)) {
             return Err(exec_builds::needs_session());
         }
-        let is_volatile =
-            |value: &Option<Expr>| value.as_ref().is_none_or(|it| it.volatility() == Volatility::Volatile);
-        let has_volatile_key = layout::primary_key_ordinals(new).into_iter().any(|at| {
-            let is_generated = matches!(new.columns[at].generated, Generated::Stored { .. });
-            if is_generated { values.iter().any(is_volatile) } else { is_volatile(&values[at]) }
-        });
+        let has_volatile_key =
+            layout::primary_key_ordinals(new).into_iter().any(|at| has_volatile_value(new, at, &values));
         let mut source = old.clone();
         // A round must find the copy of a changed row. So such values are first stored under the old key.
         if has_volatile_key && let Some(storage) = self.deferred_storage(old).await? {
@@ -388,10 +394,16 @@ impl Ddl<'_> {
             indexes: table.indexes.iter().take(1).cloned().collect(),
             ..table.clone()
         };
+        let mut targets = vec![rows_of(new)];
+        if self.node.stores_values_apart() {
+            // A piece that is repeated may give a volatile value another size, and would leave the first one behind.
+            let columns = new.columns_apart().filter(|(at, _)| !has_volatile_value(new, *at, values));
+            targets.extend(columns.map(|(_, column)| new.index_spans(apart::index_of(column.id)).hull()));
+        }
         let values =
             values.iter().map(|value| value.as_ref().map(expr_bytes).transpose()).collect::<Result<_>>()?;
         let work = Work::Rewrite { into: table_bytes(&rows_only(new))?, values };
-        self.add_step(&rows_only(old), work, vec![rows_of(new)], (&[], &[]))
+        self.add_step(&rows_only(old), work, targets, (&[], &[]))
     }
 
     /// The check of a foreign key. `table` has only this one.

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use base::Key;
+use bytes::Bytes;
 use catalog::streams::notes::TableEvent;
 use catalog::*;
 use datum::{Batch, ColumnType, Datum, Result};
@@ -14,7 +16,7 @@ use exec_state::session::counters::ScanTarget;
 use exec_state::transaction::kv::SpanScan;
 use proto::ScanRows;
 use sql_eval::Expr;
-use txn::{OwnWrites, ScanOptions};
+use txn::{OwnWrites, Read, ScanOptions, WantedValues};
 
 use super::Ddl;
 use super::mistyped::EarlierTypes;
@@ -23,6 +25,8 @@ use super::mistyped::EarlierTypes;
 pub(super) struct TableScan {
     layout: Arc<TableLayout>,
     stream: SpanScan,
+    /// The rest of the last page. With their large values, its rows may not fit one batch.
+    waiting: Vec<(Key, Bytes)>,
     earlier: EarlierTypes,
     /// Writers of the table have to be kept out before the first page is read.
     must_lock: bool,
@@ -60,7 +64,7 @@ impl TableScan {
         let blocks = exec_builds::is_available(cx.node) && !cx.tx.is_as_of();
         let until_large = blocks.then(|| exec_builds::large_rows(&cx.session().shared)).flatten();
         let stream = cx.tx.scan_spans(table.row_spans().to_vec(), options);
-        Ok(TableScan { stream, layout, earlier, must_lock: true, until_large })
+        Ok(TableScan { stream, waiting: Vec::new(), layout, earlier, must_lock: true, until_large })
     }
 
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
@@ -68,6 +72,9 @@ impl TableScan {
         if self.layout.table.is_partitioned() {
             // It has no rows of its own, so it needs no lock.
             return Ok(None);
+        }
+        if !self.waiting.is_empty() {
+            return self.decode_waiting(cx).await.map(Some);
         }
         if std::mem::take(&mut self.must_lock) {
             super::locks::lock_for_scan(self.layout.table.id, cx).await?;
@@ -82,10 +89,19 @@ impl TableScan {
             let (shared, why) = (cx.session().shared.clone(), super::locks::why_blocking(cx.tx.tx()));
             exec_builds::tell_blocking(cx.tx.tx(), &shared, table, &why);
         }
-        let rows = match page {
+        self.waiting = match page {
             ScanRows::Raw(rows) => rows,
             ScanRows::Program(batch) => return Ok(Some(batch)),
         };
+        self.decode_waiting(cx).await.map(Some)
+    }
+
+    /// Takes the first rows that wait, and fetches their large values.
+    async fn decode_waiting(&mut self, cx: &mut Cx<'_>) -> Result<Batch> {
+        let wanted = WantedValues::all(&self.layout.primary);
+        let count = wanted.rows_in_part(&self.waiting);
+        let mut rows: Vec<(Key, Bytes)> = self.waiting.drain(..count).collect();
+        cx.tx.fetch_values(&mut rows, &wanted, Read::Untracked(OwnWrites::All)).await?;
         let decoder = self.layout.primary.decoder(None);
         let width = self.layout.table.columns.len();
         let mut batch = Batch::with_capacity(width, rows.len());
@@ -99,7 +115,7 @@ impl TableScan {
             }
             batch.push(row.drain(..));
         }
-        Ok(Some(batch))
+        Ok(batch)
     }
 }
 

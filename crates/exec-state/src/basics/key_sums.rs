@@ -14,6 +14,7 @@ const BUCKETS: usize = 256;
 pub struct Sums {
     pub(crate) hash: u128,
     /// The number of keys, by a byte of their hash. A key that was written twice lies where one is missing later.
+    /// Large values are not counted, so this is the number of rows or entries.
     pub counts: Vec<u64>,
 }
 
@@ -21,7 +22,7 @@ impl Sums {
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
         self.hash = self.hash.wrapping_add(hash_bytes(key, value));
         self.counts.resize(BUCKETS, 0);
-        self.counts[bucket(key)] += 1;
+        self.counts[bucket(key)] += u64::from(datum::apart::column_of_key(key).is_none());
     }
 
     pub fn join(&mut self, other: &Sums) {

@@ -55,7 +55,7 @@ pub struct Step {
     pub work: Work,
     /// The keys of its rows.
     pub source: Span,
-    /// The keys that it writes.
+    /// The keys that it writes. In a rewrite, the rows are followed by the columns whose large values it stores apart.
     pub targets: Vec<Span>,
     pub derived: Derived,
     /// From 1, and above those of the job's steps whose targets it reads.
@@ -133,7 +133,7 @@ pub struct Following {
 pub struct Position {
     pub source: Timestamp,
     pub referenced: Timestamp,
-    /// The number of keys in its targets.
+    /// The number of keys in its targets, without large values.
     pub keys: u64,
 }
 
