@@ -1,4 +1,4 @@
-//! Compares the secondary indexes of a table with its rows, at one timestamp.
+//! Compares the secondary indexes and the large values of a table with its rows, at one timestamp.
 //!
 //! ```text
 //!   rows ──► the entries that they should have ──► sum of hashes ─┐ equal: done
@@ -8,9 +8,11 @@
 //! So an intact table costs one scan of each index, and one page of memory. Only the lookups report problems: an entry
 //! that an older version wrote may have other bytes and still be right.
 //!
+//! Large values are compared like entries. A row's reference stands for the value that it should have.
+//!
 //! The sums of parts add up. So several nodes can compute them ([`parts_of_check`], [`sum_part`]).
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +21,8 @@ use bytes::Bytes;
 use catalog::{
     DescriptorId, IndexId, IndexLayout, IndexState, SessionCatalog, Snapshot, TableDescriptor, TableLayout,
 };
+use datum::apart::{self, Reference};
+use datum::error::sqlstate;
 use datum::row::Decoder;
 use datum::{Datum, Result};
 use exec_state::basics::error::from_txn;
@@ -29,13 +33,14 @@ use exec_state::node::Node;
 use exec_state::node::range_parts::RangeMap;
 use exec_state::transaction::Tx;
 use proto::BoxFuture;
-use sql_eval::EvalContext;
-use txn::{OwnWrites, Read, ScanOptions};
+use sql_eval::{EvalContext, Expr};
+use txn::{OwnWrites, Read, ScanOptions, WantedValues};
 
 use crate::dml::RowWriter;
 
 /// Further problems of a table are only counted.
 const PROBLEMS_MAX: usize = 100;
+const READ: Read = Read::Untracked(OwnWrites::BeforeStatement);
 
 base::threshold! {
     /// The size of a page when a table is compared with its indexes.
@@ -44,7 +49,7 @@ base::threshold! {
     LOOKUPS_MAX: usize = 256, Count "check.lookups", drawn 4..=32;
 }
 
-/// A table with secondary indexes or shards.
+/// A table with secondary indexes, shards, or columns that may have large values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexedTable {
     /// Its id.
@@ -88,6 +93,12 @@ pub enum ProblemKind {
     Wrong,
     /// A row or an entry cannot be decoded.
     Unreadable,
+    /// A row refers to a large value that does not exist.
+    MissingValue,
+    /// No row refers to a large value.
+    DanglingValue,
+    /// A large value is not the one that its row refers to.
+    WrongValue,
 }
 
 impl ProblemKind {
@@ -98,11 +109,14 @@ impl ProblemKind {
             ProblemKind::Dangling => "dangling entry",
             ProblemKind::Wrong => "wrong entry",
             ProblemKind::Unreadable => "unreadable entry",
+            ProblemKind::MissingValue => "missing value",
+            ProblemKind::DanglingValue => "dangling value",
+            ProblemKind::WrongValue => "wrong value",
         }
     }
 }
 
-/// The tables of all databases that have secondary indexes or shards, in the order of their ids.
+/// The tables of all databases that are an [`IndexedTable`], in the order of their ids.
 ///
 /// # Errors
 /// If the catalog cannot be read.
@@ -112,7 +126,11 @@ pub fn indexed_tables(node: &Node) -> BoxFuture<'_, Result<Vec<IndexedTable>>> {
         let mut all = Vec::new();
         for database in snapshot.databases() {
             for table in snapshot.tables(database.id).filter(|table| {
-                table.indexes.len() > 1 || table.sharding.is_some() || table.region_column().is_some()
+                let has_values = !table.is_partitioned() && table.value_indexes().next().is_some();
+                has_values
+                    || table.indexes.len() > 1
+                    || table.sharding.is_some()
+                    || table.region_column().is_some()
             }) {
                 let schema = snapshot.schema_by_id(table.schema).map_or("", |schema| &schema.name);
                 all.push(IndexedTable {
@@ -154,7 +172,12 @@ pub fn check_indexes(node: &Node, table: u32, bytes_per_second: u64) -> BoxFutur
         let Some((catalog, layout)) = bind(snapshot, table)? else { return Ok(IndexCheck::default()) };
         let mut check = Checker::new(tx, catalog, &layout, bytes_per_second);
         let indexes = checked_indexes(&layout);
-        let expected = check.expected_sums(&indexes, layout.primary.spans().into()).await?;
+        let (expected, of_values) = check.expected_sums(&indexes, layout.primary.spans().into()).await?;
+        let values = check.scan_values();
+        if check.stored_sum(values).await? != of_values {
+            check.find_missing_values().await?;
+            check.find_dangling_values().await?;
+        }
         for (index, expected) in indexes.into_iter().zip(expected) {
             if check.stored_sum(index.layout().spans().into()).await? != expected {
                 check.find_missing(index).await?;
@@ -180,6 +203,7 @@ pub fn parts_of_check(
         let Some((_, layout)) = bind(snapshot, table)? else { return Ok((read_ts, Vec::new())) };
         let mut ids = vec![layout.table.indexes[0].id];
         ids.extend(checked_indexes(&layout).into_iter().map(StoredIndex::id));
+        ids.extend(layout.table.value_indexes());
         let mut parts = Vec::new();
         for index in ids {
             let spans = layout.table.index_spans(index).to_vec();
@@ -207,11 +231,8 @@ pub fn sum_part<'a>(node: &'a Node, part: &'a CheckPart) -> BoxFuture<'a, Result
         let spans = VecDeque::from(part.spans.clone());
         // A key names its index, so one sum serves all indexes.
         let balance = if part.index == layout.table.indexes[0].id {
-            check
-                .expected_sums(&checked_indexes(&layout), spans)
-                .await?
-                .into_iter()
-                .fold(0, u128::wrapping_add)
+            let (of_indexes, of_values) = check.expected_sums(&checked_indexes(&layout), spans).await?;
+            of_indexes.into_iter().fold(of_values, u128::wrapping_add)
         } else {
             check.stored_sum(spans).await?.wrapping_neg()
         };
@@ -241,6 +262,8 @@ struct Checker<'a> {
     table: &'a TableDescriptor,
     layout: &'a TableLayout,
     rows: Decoder,
+    /// Only the large values that an index reads are fetched for its entries.
+    indexed_values: WantedValues,
     bytes_per_second: u64,
     found: IndexCheck,
 }
@@ -248,51 +271,71 @@ struct Checker<'a> {
 impl<'a> Checker<'a> {
     fn new(tx: Tx, catalog: SessionCatalog, layout: &'a TableLayout, bytes_per_second: u64) -> Checker<'a> {
         let rows = layout.primary.decoder(None);
+        let descriptors = checked_indexes(layout).into_iter().map(|it| &layout.table.indexes[it.position()]);
+        let indexed: BTreeSet<usize> = descriptors.flat_map(|index| layout.index_inputs(index)).collect();
+        let others: Vec<usize> = layout.apart.iter().copied().filter(|at| !indexed.contains(at)).collect();
         Checker {
             tx,
             catalog,
             table: &layout.table,
             layout,
             rows,
+            indexed_values: WantedValues::new(&layout.primary, |_| true, &others),
             bytes_per_second,
             found: IndexCheck::default(),
         }
     }
 
-    /// For each index, the sum of the hashes of the entries that the rows should have.
+    /// For each index, the sum of the hashes of the entries that the rows should have. Then that of their large values.
     async fn expected_sums(
         &mut self,
         indexes: &[StoredIndex<'_>],
         mut scan: VecDeque<Span>,
-    ) -> Result<Vec<u128>> {
+    ) -> Result<(Vec<u128>, u128)> {
         let mut sums = vec![0_u128; indexes.len()];
-        while let Some(page) = self.next_page(&mut scan).await? {
-            for (key, value) in page {
-                self.found.rows += 1;
-                let Some(row) = decode(&self.rows, &key, &value) else {
-                    self.report(0, ProblemKind::Unreadable, key, None);
-                    continue;
-                };
-                // A scan finds a row in the wrong shard, but a read by its key does not.
-                if self.layout.primary.shards.is_some()
-                    && self.layout.row_key(&row).ok().as_ref() != Some(&key)
-                {
-                    self.report(0, ProblemKind::Wrong, key, None);
-                }
-                for (index, sum) in indexes.iter().zip(&mut sums) {
-                    for (key, value) in index.entries(&row)? {
-                        *sum = sum.wrapping_add(hash(&key, &value));
+        let mut of_values = 0_u128;
+        while let Some(mut page) = self.next_page(&mut scan).await? {
+            for (key, reference) in self.references(&page) {
+                of_values = of_values.wrapping_add(hash(&key, &reference.to_bytes()));
+            }
+            while !page.is_empty() {
+                for (key, row) in self.take_rows(&mut page).await? {
+                    self.found.rows += 1;
+                    let row = match row {
+                        Ok(row) => row,
+                        // The sum of the values shows that one is missing or wrong.
+                        Err(error) if apart::is_not_fetched(&error) => continue,
+                        Err(_) => {
+                            self.report(0, ProblemKind::Unreadable, key, None);
+                            continue;
+                        }
+                    };
+                    // A scan finds a row in the wrong shard, but a read by its key does not.
+                    if self.layout.primary.shards.is_some()
+                        && self.layout.row_key(&row).ok().as_ref() != Some(&key)
+                    {
+                        self.report(0, ProblemKind::Wrong, key, None);
+                    }
+                    for (index, sum) in indexes.iter().zip(&mut sums) {
+                        for (key, value) in index.entries(&row)? {
+                            *sum = sum.wrapping_add(hash(&key, &value));
+                        }
                     }
                 }
             }
         }
-        Ok(sums)
+        Ok((sums, of_values))
     }
 
     async fn stored_sum(&mut self, mut scan: VecDeque<Span>) -> Result<u128> {
         let mut sum = 0_u128;
         while let Some(page) = self.next_page(&mut scan).await? {
-            sum = page.iter().fold(sum, |sum, (key, value)| sum.wrapping_add(hash(key, value)));
+            for (key, value) in &page {
+                sum = sum.wrapping_add(match apart::column_of_key(key.as_bytes()) {
+                    Some(_) => hash(key, &Reference::of(value).to_bytes()),
+                    None => hash(key, value),
+                });
+            }
         }
         Ok(sum)
     }
@@ -300,10 +343,15 @@ impl<'a> Checker<'a> {
     /// Looks up the entry of each row.
     async fn find_missing(&mut self, index: StoredIndex<'_>) -> Result<()> {
         let (entries, mut scan) = (index.layout().decoder(None), self.scan(self.table.indexes[0].id));
-        while let Some(page) = self.next_page(&mut scan).await? {
-            let mut expected = Vec::with_capacity(page.len());
-            for (key, value) in page {
-                let Some(row) = decode(&self.rows, &key, &value) else { continue };
+        let mut page = Vec::new();
+        loop {
+            if page.is_empty() {
+                let Some(next) = self.next_page(&mut scan).await? else { return Ok(()) };
+                page = next;
+            }
+            let mut expected = Vec::new();
+            for (key, row) in self.take_rows(&mut page).await? {
+                let Ok(row) = row else { continue };
                 expected.extend(index.entries(&row)?.into_iter().map(|entry| (key.clone(), entry)));
             }
             let stored = self.get(expected.iter().map(|(_, (key, _))| key.clone()).collect()).await?;
@@ -319,7 +367,6 @@ impl<'a> Checker<'a> {
                 self.report(index.position(), kind, key, Some(&row_key));
             }
         }
-        Ok(())
     }
 
     /// Looks up the row of each entry.
@@ -336,11 +383,12 @@ impl<'a> Checker<'a> {
             for wanted in wanted.chunks(LOOKUPS_MAX.get()) {
                 let rows = self.get(wanted.iter().map(|(_, row_key)| row_key.clone()).collect()).await?;
                 for ((key, row_key), row) in wanted.iter().zip(rows) {
-                    let belongs = match row.map(|row| decode(&self.rows, row_key, &row)) {
+                    let mut stored = Vec::from_iter(row.map(|row| (row_key.clone(), row)));
+                    let belongs = match self.take_rows(&mut stored).await?.pop() {
                         None => false,
-                        Some(Some(row)) => index.entries(&row)?.iter().any(|(own, _)| own == key),
-                        // `expected_sums` has reported the row.
-                        Some(None) => true,
+                        Some((_, Ok(row))) => index.entries(&row)?.iter().any(|(own, _)| own == key),
+                        // The row or its large value was reported before.
+                        Some((_, Err(_))) => true,
                     };
                     if !belongs {
                         self.report(index.position(), ProblemKind::Dangling, key.clone(), Some(row_key));
@@ -349,6 +397,94 @@ impl<'a> Checker<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Looks up the large values of each row.
+    async fn find_missing_values(&mut self) -> Result<()> {
+        let all = WantedValues::all(&self.layout.primary);
+        let mut scan = self.scan(self.table.indexes[0].id);
+        while let Some(page) = self.next_page(&mut scan).await? {
+            let mut rest = page.as_slice();
+            while !rest.is_empty() {
+                let (part, later) = rest.split_at(all.rows_in_part(rest));
+                let references = self.references(part);
+                let stored = self.get(references.iter().map(|(key, _)| key.clone()).collect()).await?;
+                self.pace(stored.iter().flatten().map(|value| value.len() as u64).sum()).await;
+                for ((key, reference), stored) in references.into_iter().zip(stored) {
+                    match stored {
+                        None => self.report(0, ProblemKind::MissingValue, key, None),
+                        Some(stored) if !reference.matches(&stored) => {
+                            self.report(0, ProblemKind::WrongValue, key, None)
+                        }
+                        Some(_) => {}
+                    }
+                }
+                rest = later;
+            }
+        }
+        Ok(())
+    }
+
+    /// Looks up the row of each large value.
+    async fn find_dangling_values(&mut self) -> Result<()> {
+        let primary = self.table.indexes[0].id;
+        let mut scan = self.scan_values();
+        while let Some(page) = self.next_page(&mut scan).await? {
+            for values in page.chunks(LOOKUPS_MAX.get()) {
+                let row_keys =
+                    values.iter().map(|(key, _)| apart::row_key(key.as_bytes(), primary)).collect();
+                let rows = self.get(row_keys).await?;
+                for ((key, _), row) in values.iter().zip(rows) {
+                    // `expected_sums` has reported a row that cannot be read.
+                    let Ok(references) = apart::references(row.as_deref().unwrap_or_default()) else {
+                        continue;
+                    };
+                    let column = apart::column_of_key(key.as_bytes());
+                    if references.iter().all(|(id, _)| Some(*id) != column) {
+                        self.report(0, ProblemKind::DanglingValue, key.clone(), None);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The keys of the large values that these rows refer to, without those of dropped columns.
+    fn references(&self, rows: &[(Key, Bytes)]) -> Vec<(Key, Reference)> {
+        let mut all = Vec::new();
+        for (key, value) in rows {
+            for (column, reference) in apart::references(value).unwrap_or_default() {
+                if self.table.column_ordinal(column).is_some() {
+                    all.push((apart::key(key.as_bytes(), column), reference));
+                }
+            }
+        }
+        all
+    }
+
+    /// Takes the first of some stored rows, and decodes them for the entries of indexes. A row whose large value is
+    /// missing or wrong has the error [`apart::not_fetched`].
+    async fn take_rows(&mut self, stored: &mut Vec<(Key, Bytes)>) -> Result<Vec<(Key, Result<Vec<Datum>>)>> {
+        let count = self.indexed_values.rows_in_part(stored);
+        let mut part: Vec<(Key, Bytes)> = stored.drain(..count).collect();
+        let bytes =
+            part.iter().map(|(_, value)| self.indexed_values.bytes_for(value)).fold(0, u64::saturating_add);
+        let fetched = self.tx.fetch_values(&mut part, &self.indexed_values, READ).await;
+        match fetched.map_err(datum::Error::from) {
+            Err(error) if error.code() != sqlstate::DATA_CORRUPTED => return Err(error),
+            _ => self.pace(bytes).await,
+        }
+        let decoded = |(key, value): (Key, Bytes)| {
+            let mut row = Vec::with_capacity(self.rows.width());
+            let row = self.rows.decode(key.as_bytes(), &value, &mut row).map(|()| row);
+            (key, row)
+        };
+        Ok(part.into_iter().map(decoded).collect())
+    }
+
+    /// The spans of all large values.
+    fn scan_values(&self) -> VecDeque<Span> {
+        self.table.value_indexes().flat_map(|index| self.scan(index)).collect()
     }
 
     /// The spans that a scan of an index has to read.
@@ -363,19 +499,19 @@ impl<'a> Checker<'a> {
         let options = ScanOptions { byte_limit: PAGE_BYTES.get(), untracked: true, ..ScanOptions::default() };
         let page =
             self.tx.uncounted_scans().next_rows(scan, &options).await.map_err(|error| from_txn(&error))?;
-        if self.bytes_per_second > 0 {
-            let bytes: usize = page.iter().map(|(key, value)| key.as_bytes().len() + value.len()).sum();
-            tokio::time::sleep(Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64)).await;
-        }
+        self.pace(page.iter().map(|(key, value)| (key.as_bytes().len() + value.len()) as u64).sum()).await;
         Ok(Some(page))
     }
 
-    async fn get(&mut self, keys: Vec<Key>) -> Result<Vec<Option<Bytes>>> {
-        if keys.is_empty() {
-            Ok(Vec::new())
-        } else {
-            self.tx.get(&keys, Read::Untracked(OwnWrites::BeforeStatement)).await
+    /// Waits for as long as the limit allows for these bytes.
+    async fn pace(&mut self, bytes: u64) {
+        if self.bytes_per_second > 0 && bytes > 0 {
+            tokio::time::sleep(Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64)).await;
         }
+    }
+
+    async fn get(&mut self, keys: Vec<Key>) -> Result<Vec<Option<Bytes>>> {
+        if keys.is_empty() { Ok(Vec::new()) } else { self.tx.get(&keys, READ).await }
     }
 
     /// `position` is that of the index in the table's descriptor.
@@ -389,6 +525,9 @@ impl<'a> Checker<'a> {
         let mut values = text(&key).unwrap_or_else(|| key.to_string());
         if let Some(row) = row_key.and_then(text) {
             values = format!("{values} for the row {row}");
+        }
+        if let Some(at) = apart::column_of_key(key.as_bytes()).and_then(|id| self.table.column_ordinal(id)) {
+            values = format!("{values} in the column {}", self.table.columns[at].name);
         }
         let index = self.table.indexes[position].name.clone();
         self.found.problems.push(Problem { index, kind, key, values });
@@ -414,14 +553,11 @@ impl<'a> StoredIndex<'a> {
     fn calls_routine(self) -> bool {
         match self {
             StoredIndex::Ordered(index) => {
-                index.exprs.iter().chain(&index.predicate).any(sql_eval::Expr::calls_routine)
+                index.exprs.iter().chain(&index.predicate).any(Expr::calls_routine)
             }
-            StoredIndex::Inverted(index) => index
-                .keys
-                .iter()
-                .map(|(key, _)| key)
-                .chain(&index.predicate)
-                .any(sql_eval::Expr::calls_routine),
+            StoredIndex::Inverted(index) => {
+                index.keys.iter().map(|(key, _)| key).chain(&index.predicate).any(Expr::calls_routine)
+            }
         }
     }
 

@@ -184,6 +184,31 @@ async fn an_inverted_index_is_compared_term_by_term() {
 }
 
 #[tokio::test]
+async fn missing_wrong_and_dangling_large_values_are_found() {
+    for index in ["SELECT 1", "CREATE INDEX ON t (md5(body))"] {
+        let world = World::new().await;
+        let mut client = world.client().await;
+        client.rows("CREATE TABLE t (id int PRIMARY KEY, body text, dropped text)").await;
+        client.rows(index).await;
+        client.rows("INSERT INTO t SELECT i, repeat(i::text, 5000), repeat('x', 5000) FROM generate_series(1, 4) i").await;
+        client.rows("ALTER TABLE t DROP dropped").await;
+        assert_eq!(problems(&world).await, [""; 0]);
+
+        let mut txn = world.node.coordinator.begin(TxnOptions::default()).unwrap();
+        let mut values = txn.scan_all(catalog::keys::all_rows(), ScanOptions::default()).await.unwrap();
+        values.retain(|(key, _)| datum::apart::column_of_key(key.as_bytes()).is_some());
+        client.rows("UPDATE t SET body = 'small' WHERE id = 3").await;
+        let damage = [None, Some(values[3].1.clone()), Some(values[2].1.clone())];
+        write(&world, values.iter().map(|(key, _)| key.clone()).zip(damage)).await;
+        let problem = |kind: &str, id: u8| format!("t_pkey: {kind} value (id)=({id}) in the column body");
+        assert_eq!(
+            problems(&world).await,
+            [problem("missing", 1), problem("wrong", 2), problem("dangling", 3)]
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_row_in_the_wrong_shard_is_found() {
     let world = World::new().await;
     let mut client = world.client().await;

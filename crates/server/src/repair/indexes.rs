@@ -48,7 +48,7 @@ impl TableReport {
 }
 
 impl Repair {
-    /// The ids and names of the tables with indexes.
+    /// The ids and names of the tables with indexes, or with columns that may have large values.
     pub(super) async fn tables(&self) -> Result<Vec<(u32, String)>, String> {
         let sql = self.sql.get().ok_or(NO_SQL)?;
         let tables = indexed_tables(&sql).await;
