@@ -10,6 +10,7 @@
 use base::Key;
 use base::encoding::{DecodeError, take};
 use bytes::Bytes;
+use siphasher::sip::SipHasher13;
 
 use crate::builtin::Builtin;
 use crate::error::{Error, Result, sqlstate};
@@ -38,19 +39,14 @@ const MISMATCH: &str = "a large value is missing or does not belong to its row";
 pub struct Reference {
     /// The size of the stored value.
     pub len: u64,
-    /// Detects damage. Values with equal hashes may differ.
+    /// Its SipHash-1-3, with a key of zeros.
     pub hash: u64,
 }
 
 impl Reference {
     /// The reference to a stored value. Rows contain the result, so this never changes.
     pub fn of(stored: &[u8]) -> Reference {
-        let mix = |hash: u64, at: usize| {
-            let hash = (hash ^ codec::word_at(stored, at)).wrapping_mul(0xff51_afd7_ed55_8ccd);
-            hash ^ (hash >> 32)
-        };
-        let len = stored.len() as u64;
-        Reference { len, hash: (0..stored.len()).step_by(8).fold(len, mix) }
+        Reference { len: stored.len() as u64, hash: SipHasher13::new().hash(stored) }
     }
 
     /// Whether it can be the reference to this stored value.
@@ -174,6 +170,13 @@ pub fn references(value: &[u8]) -> Result<Vec<(u32, Reference)>> {
 /// The size of the values that a row refers to. Damage is left to its decoder.
 pub fn referenced_bytes(value: &[u8]) -> u64 {
     references(value).unwrap_or_default().iter().fold(0_u64, |sum, (_, it)| sum.saturating_add(it.len))
+}
+
+/// The size of a row with its large values inside.
+pub fn whole_len(value: &[u8]) -> Result<usize> {
+    // A stored value begins with a header of one byte.
+    let growth = |reference: Reference| (reference.len as usize).saturating_sub(1 + size_of::<Reference>());
+    Ok(references(value)?.into_iter().fold(value.len(), |len, (_, it)| len.saturating_add(growth(it))))
 }
 
 /// What [`join`] does with a reference.
@@ -353,7 +356,7 @@ mod tests {
         assert_eq!((short.len(), &short[..3]), (2 + 17 + 2 + 18, &[2_u8, 0, 14][..]));
         assert_eq!(values[0].1, stored(&row()[0]));
         let expected: Vec<_> = values.iter().map(|(id, value)| (*id, Reference::of(value))).collect();
-        assert_eq!(references(&short).unwrap(), expected);
+        assert_eq!((references(&short).unwrap(), whole_len(&short).unwrap()), (expected, whole.len()));
         let value_of = |id: u32| values.iter().find(|it| it.0 == id).map(|it| &it.1[..]);
         assert_eq!(join(&short, |id, _| Part::Fetched(value_of(id))).unwrap(), whole);
         assert!(is_mismatch(&join(&short, |_, _| Part::Fetched(value_of(1))).unwrap_err()));
@@ -401,6 +404,6 @@ mod tests {
 
     #[test]
     fn the_hash_never_changes() {
-        assert_eq!(Reference::of(b"a large value"), Reference { len: 13, hash: 0x6a34_c3ef_d4db_4ea4 });
+        assert_eq!(Reference::of(b"a large value"), Reference { len: 13, hash: 0x375b_90e2_e816_7187 });
     }
 }

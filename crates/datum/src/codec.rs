@@ -367,7 +367,6 @@ pub fn take_body(input: &mut &[u8], kind: u64, ty: Type, depth: usize) -> Decode
             Ok(Datum::Numeric(Numeric::Small { mantissa, scale }))
         }
         REFERENCE => Err(DecodeError(NOT_FETCHED)),
-        CARRIED if depth == 0 => Ok(Datum::Apart(Reference::from_bytes(take_array(input)?))),
         _ => Err(mismatch()),
     }
 }
@@ -404,6 +403,7 @@ pub(crate) fn read_entry_over(mut entry: &[u8], ty: Type, value: &mut Datum) -> 
         (BYTES, Type::Text | Type::Varchar | Type::Bpchar) => {
             value.set(Datum::Text(SmolStr::new(text(take_slice(input)?)?)));
         }
+        (CARRIED, _) => value.set(Datum::Apart(Reference::from_bytes(take_array(input)?))),
         (kind, _) => {
             // The call gets a copy, so that the other cases can keep `input` in registers.
             let mut rest = *input;
@@ -451,6 +451,8 @@ fn from_slice(mut bytes: &[u8], ty: Type, depth: usize) -> Decoded<Datum> {
     Ok(match ty {
         other if other.is_textual() => Datum::Text(SmolStr::new(text(input)?)),
         Type::Bytea => Datum::Bytea((*input).into()),
+        // No column has this type. The scan of a DELETE uses it to learn only of references.
+        Type::Void => Datum::Null,
         Type::Builtin(found) => found.value(*input),
         Type::Range(found) => found.tag().value(*input),
         Type::Json => Datum::Json(Arc::from(text(input)?)),
