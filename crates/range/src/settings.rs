@@ -6,6 +6,7 @@ use std::time::Duration;
 use admission::Admission;
 use base::memory::Account;
 use base::metrics::Counter;
+use base::version::{ClusterVersion, Version};
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 
@@ -113,6 +114,8 @@ pub struct Settings {
     pub read_lease: Duration,
     /// Notified when a range has grants of replica leases that should be sent at once.
     pub grants_due: Arc<tokio::sync::Notify>,
+    /// The cluster version, as this node knows it.
+    pub version: ClusterVersion,
 }
 
 base::threshold! {
@@ -165,6 +168,7 @@ impl Default for Settings {
             coordinators: Arc::new(SingleNode),
             read_lease: Duration::ZERO,
             grants_due: Arc::default(),
+            version: ClusterVersion::new(Version::NEWEST),
         }
     }
 }

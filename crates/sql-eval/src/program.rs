@@ -11,7 +11,9 @@ mod top;
 
 use std::sync::Arc;
 
+use datum::apart::{self, Part};
 use datum::error::{Error, Result};
+use datum::planted::{self, Bug};
 use datum::row::RowLayout;
 use datum::value::Datum;
 
@@ -147,6 +149,8 @@ pub struct RowOutcome {
 
 impl RowUpdate {
     /// Applies it to the row under this key: `old` is its newest value, `None` if there is no row.
+    ///
+    /// It copies references to large values. If it would need or drop one, it fails with [`apart::not_fetched`] (LV5).
     pub fn apply(&self, key: &[u8], old: Option<&[u8]>) -> Result<RowOutcome> {
         let ctx = EvalContext::none();
         let Some(old) = old else {
@@ -193,8 +197,42 @@ impl RowUpdate {
 
     fn decode(&self, key: &[u8], value: &[u8]) -> Result<Vec<Datum>> {
         let mut row = Vec::with_capacity(self.layout.width as usize);
-        self.layout.decoder(None).decode(key, value, &mut row)?;
+        let part = |column: u32, _| if self.only_carries(column) { Part::Carried } else { Part::Left };
+        let joined = apart::has_references(value).then(|| apart::join(value, part)).transpose()?;
+        self.layout.decoder(None).decode(key, joined.as_deref().unwrap_or(value), &mut row)?;
         Ok(row)
+    }
+
+    /// Whether it neither reads nor replaces the value of the column with this id.
+    fn only_carries(&self, id: u32) -> bool {
+        let Some(column) = self.layout.value.iter().find(|column| column.id == id) else { return true };
+        let (filter, set, drops) = match &self.on_row {
+            OnRow::Update { filter, set } => (filter, &set[..], set.iter().any(|it| it.0 == column.ordinal)),
+            OnRow::Delete { filter } => (filter, &[][..], true),
+            OnRow::Nothing | OnRow::Fail(_) => return true,
+        };
+        let computed = set.iter().map(|it| &it.1).chain(self.checks.iter().map(|it| &it.condition));
+        let mut exprs = computed.chain(filter).chain(&self.returning);
+        (!drops || planted::on(Bug::LeaseholderDropsReference))
+            && exprs.all(|expr| !expr.columns().contains(&column.ordinal))
+    }
+
+    /// Whether a row that it has made has a value that should lie apart.
+    pub fn has_large_value(&self, value: &[u8]) -> Result<bool> {
+        let fits = |id: u32| self.layout.value.iter().any(|it| it.id == id && apart::fits_type(it.ty));
+        Ok(apart::split(value, fits)?.is_some())
+    }
+
+    /// Whether it inserts or assigns such a value as a constant.
+    pub fn has_large_constant(&self) -> bool {
+        self.layout.value.iter().filter(|column| apart::fits_type(column.ty)).any(|column| {
+            let inserted = self.insert.as_ref().and_then(|row| row.get(column.ordinal as usize));
+            let is_assigned = |(at, expr): &(u32, Expr)| {
+                *at == column.ordinal && matches!(expr, Expr::Const(value, _) if apart::is_large(value))
+            };
+            inserted.is_some_and(apart::is_large)
+                || matches!(&self.on_row, OnRow::Update { set, .. } if set.iter().any(is_assigned))
+        })
     }
 
     fn returned(&self, row: &[Datum], ctx: &EvalContext<'_>) -> Result<Vec<Datum>> {
@@ -210,9 +248,8 @@ impl RowUpdate {
         if self.layout.encode_key(row)? != key {
             return Err(Error::internal("an update would move a row to another key"));
         }
-        Ok(RowOutcome {
-            write: Some(Some(self.layout.encode_value(row)?)),
-            returned: Some(self.returned(row, ctx)?),
-        })
+        let mut value = Vec::with_capacity(2 + 10 * self.layout.value.len());
+        self.layout.encode_update_into(row, &mut value)?;
+        Ok(RowOutcome { write: Some(Some(value)), returned: Some(self.returned(row, ctx)?) })
     }
 }

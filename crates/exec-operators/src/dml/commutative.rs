@@ -147,6 +147,9 @@ impl<'p> Increment<'p> {
         }
         let Some((source, mut keys)) = found else { return Ok(false) };
         let Ok(mut update) = self.row_update(source, cx)? else { return Ok(false) };
+        if cx.node.stores_values_apart() && update.has_large_constant() {
+            return Ok(false);
+        }
         let (scan, mark) = (source.scan, cx.tx.txn().guard_mark());
         let layout = cx.layout(&scan.table)?;
         add_xmin(&mut update, layout.primary_with_xmin.clone(), cx.session().written_xmin());

@@ -61,7 +61,8 @@ impl Write for UpdateRequest {
         eval.validate(txn, &self.reads, commit_ts)?;
         let newest = eval.reader.newest(self.key.as_bytes()).map_err(|e| e.into_kv(eval.core.id))?;
         let old = newest.and_then(|version| version.value);
-        let changed = pushdown::apply_if_quick(&self.update, self.key.as_bytes(), old.as_deref());
+        let version = &eval.core.settings.version;
+        let changed = pushdown::apply_if_quick(&self.update, self.key.as_bytes(), old.as_deref(), version);
         if !matches!(&changed, Ok(changed) if changed.write.is_some()) {
             // To find that there is nothing to write is a read at this timestamp. The latch has kept writers out
             // until here.

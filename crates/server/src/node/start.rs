@@ -505,6 +505,7 @@ impl Start {
             coordinators: txns.clone(),
             roster: txns.roster.clone(),
             read_lease: READ_LEASE,
+            version: peers.network().version().clone(),
             scanned_keys: self.metrics.counter(
                 "scan_keys_total",
                 &[],

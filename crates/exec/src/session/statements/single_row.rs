@@ -93,6 +93,10 @@ impl Session {
         let Some(kind) = portal.prepared.parsed.as_ref().map(|parsed| parsed.kind()) else {
             return Ok(Completion::Empty);
         };
+        // LV5: the leaseholder would refuse it in the same way.
+        if self.node.stores_values_apart() && pushed.update.has_large_constant() {
+            return Err(Error::new(sqlstate::LOCK_NOT_AVAILABLE, "a leaseholder cannot write a large value"));
+        }
         let (read_ts, age) = match &self.tx {
             Some(tx) => (tx.read_ts(), Some(tx.txn().age())),
             None => Default::default(),
