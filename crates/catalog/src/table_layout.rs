@@ -19,6 +19,8 @@ pub struct TableLayout {
     pub primary_with_xmin: Arc<RowLayout>,
     /// Positions of the primary key's columns in `table.columns`.
     pub key_ordinals: Vec<usize>,
+    /// Those of [`TableDescriptor::columns_apart`].
+    pub apart: Vec<usize>,
     /// The other ordered indexes, in the table's order.
     pub secondary: Vec<IndexLayout>,
     /// The inverted indexes.
@@ -106,6 +108,7 @@ impl TableLayout {
             primary_with_xmin: Arc::new(crate::layout_with_xmin(&primary)),
             primary: Arc::new(primary),
             key_ordinals: layout::primary_key_ordinals(table),
+            apart: table.columns_apart().map(|(at, _)| at).collect(),
             secondary,
             inverted,
         })
@@ -114,6 +117,19 @@ impl TableLayout {
     /// A secondary index by id.
     pub fn index(&self, id: IndexId) -> Option<&IndexLayout> {
         self.secondary.iter().find(|index| index.id == id)
+    }
+
+    /// See [`TableDescriptor::index_inputs`].
+    pub fn index_inputs(&self, index: &IndexDescriptor) -> Vec<usize> {
+        let ordered = self.index(index.id).into_iter().flat_map(|it| it.exprs.iter().chain(&it.predicate));
+        let inverted = self.inverted.iter().filter(|it| it.id == index.id);
+        let inverted = inverted.flat_map(|it| it.keys.iter().map(|key| &key.0).chain(&it.predicate));
+        self.table.index_inputs(index, ordered.chain(inverted))
+    }
+
+    /// See [`TableDescriptor::carried_columns`].
+    pub fn carried_columns(&self, assigned: Option<&[usize]>) -> Vec<usize> {
+        self.table.carried_columns(assigned, |index| Some(self.index_inputs(index)))
     }
 
     /// The layout of any index by id.

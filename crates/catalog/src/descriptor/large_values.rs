@@ -3,8 +3,12 @@
 //! The values of each such column are an index without a descriptor. So they are dropped with their column.
 
 use datum::{Type, apart};
+use sql_eval::Expr;
 
-use super::{ColumnDescriptor, ColumnId, IndexDescriptor, IndexId, IndexKeyKind, TableDescriptor};
+use super::{
+    ColumnDescriptor, ColumnId, IndexDescriptor, IndexId, IndexKeyKind, IndexState, KeyRules, TableDescriptor,
+};
+use crate::layout;
 
 /// Values of `varchar(n)` and `char(n)` up to this length always lie in their rows.
 const SHORT_LENGTH_MAX: usize = 1000;
@@ -51,5 +55,43 @@ impl TableDescriptor {
         starts.extend(rows.map(|rows| (apart::FIRST_INDEX, rows)));
         starts.sort_by_key(|(id, _)| *id);
         starts
+    }
+
+    /// The positions of the columns that an index reads beside the primary key. `exprs` are its keys and its predicate.
+    pub fn index_inputs<'e>(&self, index: &IndexDescriptor, exprs: impl Iterator<Item = &'e Expr>) -> Vec<usize> {
+        let named = layout::key_columns(index).into_iter().chain(index.include.iter().copied());
+        let read = exprs.flat_map(Expr::columns).map(|at| at as usize);
+        named.filter_map(|id| self.column_ordinal(id)).chain(read).collect()
+    }
+
+    /// The positions of the columns whose large values the writer of a row does not need. `assigned` has the positions
+    /// that an update assigns to, and is `None` for a deletion. `inputs` gives [`TableDescriptor::index_inputs`].
+    pub fn carried_columns(
+        &self,
+        assigned: Option<&[usize]>,
+        inputs: impl Fn(&IndexDescriptor) -> Option<Vec<usize>>,
+    ) -> Vec<usize> {
+        let is_in_foreign_key = |id: ColumnId| self.foreign_keys.iter().any(|key| key.columns.contains(&id));
+        let mut carried: Vec<usize> =
+            self.columns_apart().filter(|(_, it)| !is_in_foreign_key(it.id)).map(|(at, _)| at).collect();
+        let is_assigned = |at: &usize| assigned.is_some_and(|all| all.contains(at));
+        // A row with a new key needs copies of its values (LV2), and the key of a partition may read any column.
+        if carried.is_empty()
+            || self.is_tree()
+            || self.is_partition()
+            || layout::primary_key_ordinals(self).iter().any(is_assigned)
+        {
+            return Vec::new();
+        }
+        for index in self.indexes.iter().skip(1) {
+            let Some(inputs) = inputs(index) else { return Vec::new() };
+            let is_plain = !index.unique && !index.is_exclusion() && index.rules == KeyRules::default();
+            let keeps_entries =
+                assigned.is_some() && index.state == IndexState::Public && !inputs.iter().any(is_assigned);
+            if !is_plain || !keeps_entries {
+                carried.retain(|at| !inputs.contains(at));
+            }
+        }
+        carried
     }
 }

@@ -57,6 +57,8 @@ pub(super) struct Lowering<'p, 'a> {
     special: HashMap<ColId, Arc<SpecialIndexes>>,
     /// The table whose partitions or children are being planned.
     pub(super) tree: Option<Relation>,
+    /// The write that is being planned runs row by row.
+    pub(super) writes_by_row: bool,
 }
 
 impl<'p, 'a> Lowering<'p, 'a> {
@@ -70,6 +72,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             trial_nodes_left: TRIAL_NODES_MAX,
             special,
             tree: None,
+            writes_by_row: false,
         }
     }
 

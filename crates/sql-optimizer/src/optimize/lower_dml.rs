@@ -57,7 +57,7 @@ impl Lowering<'_, '_> {
         let after: Vec<ColId> = cols.iter().chain(&shape[old.len()..]).copied().collect();
         let after = positions(&after);
         let cost = input.cost + rows * 8.0;
-        let kind = PlanKind::Update {
+        let mut kind = PlanKind::Update {
             table: table.clone(),
             set: set.iter().map(|(at, e)| Ok((*at, self.expr(e, &map)?))).collect::<Result<_>>()?,
             checks: checks
@@ -67,6 +67,7 @@ impl Lowering<'_, '_> {
             returning: returning.iter().map(|(_, e)| self.expr(e, &after)).collect::<Result<_>>()?,
             input: Box::new(input),
         };
+        self.carry(&mut kind);
         Ok(self.done(kind, returning.iter().map(|r| r.0).collect(), rows, cost))
     }
 
@@ -106,7 +107,10 @@ impl Lowering<'_, '_> {
         plans: &[(RowStep, Rel)],
         needed: &ColumnSet,
     ) -> Result<Subplan> {
-        let Subplan { plan: write, cols, .. } = self.lower(write, needed)?;
+        let outer = std::mem::replace(&mut self.writes_by_row, true);
+        let write = self.lower(write, needed);
+        self.writes_by_row = outer;
+        let Subplan { plan: write, cols, .. } = write?;
         let mut lowered = Vec::with_capacity(plans.len());
         for (step, rel) in plans {
             let free = rel.free_cols();
@@ -133,11 +137,12 @@ impl Lowering<'_, '_> {
         }
         let map = positions(&shape);
         let cost = input.cost + rows * 8.0;
-        let kind = PlanKind::Delete {
+        let mut kind = PlanKind::Delete {
             table: table.clone(),
             returning: returning.iter().map(|(_, e)| self.expr(e, &map)).collect::<Result<_>>()?,
             input: Box::new(input),
         };
+        self.carry(&mut kind);
         Ok(self.done(kind, returning.iter().map(|r| r.0).collect(), rows, cost))
     }
 }

@@ -18,6 +18,7 @@ mod access;
 mod alternatives;
 mod calls;
 mod cardinality;
+mod carried;
 mod catalog_estimates;
 mod colocation;
 mod cost;
