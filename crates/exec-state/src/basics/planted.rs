@@ -79,6 +79,8 @@ base::planted_bugs! {
     SlotOvertakesWriters,
     /// Against SO2: the note of a row's second change lacks the result of the first one.
     NoteWithoutOverwrittenValue,
+    /// Against LV6: a note refers to a large value that its transaction has written.
+    NoteWithoutLargeValue,
     /// Against SO2: a run goes on although its note was rolled back.
     RunOutlastsRollback,
     /// Against SO3: changes after DDL are read with the catalog before the transaction.

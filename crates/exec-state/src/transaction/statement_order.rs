@@ -18,6 +18,7 @@ use catalog::streams::notes::{self, Message};
 use catalog::streams::{CatalogNote, Role, RowNote, TruncateNote};
 use catalog::{ChangeOrder, DescriptorId, Snapshot, TableDescriptor, keys};
 use datum::Result;
+use datum::apart::{self, Part};
 
 use super::Tx;
 use crate::basics::error::from_txn;
@@ -157,7 +158,10 @@ impl Tx {
         let is_first_write = is_greatest
             || matches!(write, RowWrite::DeferredUpdate(_))
             || planted::on(Bug::NoteWithoutOverwrittenValue);
-        let own = if is_first_write { None } else { self.own_write(key)? };
+        let own = match if is_first_write { None } else { self.own_write(key)? } {
+            Some(Some(row)) => Some(Some(self.with_own_values(key, row)?)),
+            own => own,
+        };
         // A batch is noted before it is written, so the buffer may still have the row that gives up this key.
         let is_free = matches!(write, RowWrite::SplitInsert(_));
         let overwritten = own.as_ref().map(|value| value.as_deref().filter(|_| !is_free));
@@ -240,6 +244,24 @@ impl Tx {
             stage.tables.insert(table.id, note);
         }
         self.write_note(parts)
+    }
+
+    /// LV6: a row with the large values that the transaction has written, because they may never commit. It has not
+    /// changed the others, so a reader finds them below the commit.
+    fn with_own_values(&mut self, key: &Key, row: bytes::Bytes) -> Result<bytes::Bytes> {
+        if !apart::has_references(&row) || planted::on(Bug::NoteWithoutLargeValue) {
+            return Ok(row);
+        }
+        let mut values = Vec::new();
+        for (column, _) in apart::references(&row)? {
+            values.push(self.own_write(&apart::key(key.as_bytes(), column))?.flatten());
+        }
+        let mut values = values.iter();
+        let joined = apart::join(&row, |_, _| match values.next() {
+            Some(Some(value)) => Part::Fetched(Some(&value[..])),
+            _ => Part::Left,
+        })?;
+        Ok(joined.into())
     }
 
     fn own_write(&mut self, key: &Key) -> Result<Option<Option<bytes::Bytes>>> {
