@@ -441,6 +441,9 @@ impl Ddl<'_> {
             for index in &gone {
                 self.discard_all(old.index_spans(index.id));
             }
+            if old.may_store_apart(id) {
+                self.discard_all(old.index_spans(datum::apart::index_of(id)));
+            }
             self.put_table(new)?;
         }
         self.check_meanings(&meanings)?;

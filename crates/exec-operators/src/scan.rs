@@ -312,6 +312,14 @@ impl Open {
             false => limit.or(plan.first_rows).unwrap_or(0),
         };
         let mut open = Open::of_index(plan, layout, index_id, filter, lock, plan.skips_locked)?;
+        if plan.keys_only
+            && primary
+            && open.residual.is_none()
+            && let Some(program) = &mut open.program
+        {
+            let carried = if cx.node.stores_values_apart() { plan.carried.as_slice() } else { &[] };
+            crate::dml::key_columns::omit_others(Arc::make_mut(program), &open.layout, carried);
+        }
         open.target = target;
         open.restart(spans, limit, first_rows);
         open.watch = Watch::begin(plan, open.program.as_mut(), &mut open.first_rows, cx);
@@ -417,10 +425,7 @@ impl Open {
                 (fetched, None, Some(kept), projection)
             }
         };
-        let mut program = Program { layout: index.clone(), filter: split.pushed, output: columns(&fetched) };
-        if plan.keys_only && primary && residual.is_none() {
-            crate::dml::key_columns::omit_others(&mut program, &layout);
-        }
+        let program = Program { layout: index.clone(), filter: split.pushed, output: columns(&fetched) };
         Ok(Open {
             source: Source::Spans { left: Vec::new().into_iter(), stream: None },
             is_spread: false,

@@ -1,6 +1,7 @@
 //! [`Coordinator`]: the state that all transactions of a node share.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use base::backoff::Backoff;
@@ -80,6 +81,8 @@ pub struct Coordinator {
     pub(crate) spill_dir: Option<Arc<SpillDir>>,
     pub(crate) intent_resolver: IntentResolver,
     pub(crate) intent_waits: IntentWaits,
+    /// See [`Coordinator::has_fetched_values`].
+    pub(crate) has_fetched_values: AtomicBool,
 }
 
 impl Coordinator {
@@ -97,6 +100,7 @@ impl Coordinator {
                 parts.settings.cleanup_delay,
             ),
             intent_waits: IntentWaits::default(),
+            has_fetched_values: AtomicBool::new(false),
             sender: parts.sender,
             partition: parts.partition,
             clock: parts.clock,

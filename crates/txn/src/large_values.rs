@@ -11,6 +11,7 @@
 //! is a conflict.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use base::Key;
 use bytes::Bytes;
@@ -21,6 +22,7 @@ use sql_eval::Program;
 use sql_eval::program::ProgramRunner;
 
 use crate::buffer::{OwnWrites, Sequence};
+use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::isolation::{Read, ReadAt};
 use crate::planted::{self, Bug};
@@ -100,6 +102,14 @@ impl WantedValues {
     fn fetches(&self, column: u32, reference: Reference) -> bool {
         self.columns.contains(&column)
             && (!self.carried.contains(&column) || reference.len < self.carried_bytes_min)
+    }
+}
+
+impl Coordinator {
+    /// Whether one of its transactions has ever fetched a large value. If not, all values that they have read were inside
+    /// of their rows.
+    pub fn has_fetched_values(&self) -> bool {
+        self.has_fetched_values.load(Ordering::Relaxed)
     }
 }
 
@@ -237,6 +247,7 @@ impl Transaction {
             }
         };
         self.coordinator.metrics.large_values_read.add(keys.len() as u64);
+        self.coordinator.has_fetched_values.fetch_or(!keys.is_empty(), Ordering::Relaxed);
         let mut unmatched = Vec::new();
         for (row, extent) in extents {
             let mut fetched = values[extent].iter();

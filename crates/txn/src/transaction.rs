@@ -233,6 +233,16 @@ impl Transaction {
         self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All))
     }
 
+    /// Before a row is written under several keys. It has `bytes` in all, of which `written_bytes` are written.
+    ///
+    /// # Errors
+    /// If the row is too large.
+    pub fn admit_row(&mut self, bytes: usize, written_bytes: usize) -> Result<(), Error> {
+        self.coordinator.check_row_size(bytes)?;
+        self.widest_row_bytes = self.widest_row_bytes.max(written_bytes);
+        Ok(())
+    }
+
     /// Writes a value at COMMIT.
     ///
     /// # Errors

@@ -58,7 +58,11 @@ impl TableDescriptor {
     }
 
     /// The positions of the columns that an index reads beside the primary key. `exprs` are its keys and its predicate.
-    pub fn index_inputs<'e>(&self, index: &IndexDescriptor, exprs: impl Iterator<Item = &'e Expr>) -> Vec<usize> {
+    pub fn index_inputs<'e>(
+        &self,
+        index: &IndexDescriptor,
+        exprs: impl Iterator<Item = &'e Expr>,
+    ) -> Vec<usize> {
         let named = layout::key_columns(index).into_iter().chain(index.include.iter().copied());
         let read = exprs.flat_map(Expr::columns).map(|at| at as usize);
         named.filter_map(|id| self.column_ordinal(id)).chain(read).collect()

@@ -34,7 +34,7 @@ impl FirstError {
         let width = writer.table().columns.len().min(rows.width());
         for at in 0..rows.len() {
             let row = &rows.row(at)[..width];
-            let checked = cx.waiting(|cx| writer.check(row, checks, cx)).await;
+            let checked = writer.check_carrying(row, checks, cx).await;
             if checked.is_err() {
                 rows.truncate(at);
                 return self.note(checked);

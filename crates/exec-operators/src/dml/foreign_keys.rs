@@ -23,10 +23,10 @@ use txn::Read;
 
 use super::entry_rows::{self, EntryRows};
 use super::references::{self, Reference};
-use super::referencing::{Wanted, assigned, convert, find, referencing};
+use super::referencing::{Use, Wanted, assigned, convert, find, referencing};
 use super::{
-    RowWriter, boxed, late_locks, many_references, periods, postponed, regional_targets, routing, target,
-    unique, violation,
+    RowWriter, boxed, large_values, late_locks, many_references, periods, postponed, regional_targets,
+    routing, target, unique, violation,
 };
 use crate::homes::HomeSearch;
 use crate::scan::lock_options;
@@ -422,8 +422,11 @@ async fn live(checks: Vec<Check>, cx: &mut Cx<'_>) -> Result<Vec<Check>> {
                 continue;
             }
             let layout = cx.layout(&check.table)?;
-            let mut row = Vec::new();
-            layout.primary.decoder(None).decode(check.row.as_bytes(), &value, &mut row)?;
+            let (mut row, stored) = (Vec::new(), (&check.row, &value));
+            let has_references = datum::apart::has_references(&value);
+            let carried =
+                if has_references { large_values::all_but(&layout, &key.columns) } else { Vec::new() };
+            large_values::decode(&layout, stored, &carried, Read::ConstraintCheck, &mut row, cx).await?;
             if values_of(&check.table, &key.columns, &row) == check.values {
                 out.push(check.clone());
             }
@@ -736,15 +739,10 @@ async fn act(
                 }
                 let sets_columns = action != ReferentialAction::Cascade || new.is_some();
                 let (columns, lock) = (reference.set_columns(), reference.lock());
-                let rows = find(
-                    old,
-                    here,
-                    (child, &key.columns),
-                    Wanted { max: usize::MAX, lock, periods: &[] },
-                    cx,
-                )
-                .await?;
                 let has_triggers = has_triggers(child, cx);
+                let used = if sets_columns || has_triggers { Use::Whole } else { Use::Deletion };
+                let wanted = Wanted { max: usize::MAX, lock, periods: &[], used };
+                let rows = find(old, here, (child, &key.columns), wanted, cx).await?;
                 // Statement triggers fire even if there are no rows.
                 if rows.is_empty() && !has_triggers {
                     continue;

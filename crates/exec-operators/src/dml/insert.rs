@@ -16,7 +16,7 @@ use txn::{OwnWrites, Read};
 use super::arbiters::{Arbiters, claim_options};
 use super::first_error::FirstError;
 use super::key_set::KeySet;
-use super::{RowWriter, claims, key_locks, postponed, regional_keys, regional_targets};
+use super::{RowWriter, claims, key_locks, large_values, postponed, regional_keys, regional_targets};
 use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
 
@@ -155,6 +155,24 @@ impl NewRows<'_> {
         writer.is_plain_insert = self.on_conflict.is_none() && self.table.triggers.is_empty();
         if batches_far_reads || writer.is_regional() {
             writer.random = postponed::random_columns(self.row, self.source);
+        }
+        if let Some(OnConflict::Update { set, filter, .. }) = self.on_conflict
+            && writer.tree.is_none()
+            && !writer.layout.apart.is_empty()
+        {
+            let assigned: Vec<usize> = set.iter().map(|it| it.0).collect();
+            let computed = set.iter().map(|it| &it.1).chain(self.checks.iter().map(|it| &it.1));
+            // These see the existing row and then the proposed one. RETURNING sees the written row, then the existing one.
+            let width = self.table.columns.len();
+            let returned = self.returning.iter().flat_map(Expr::columns).map(|at| at as usize % width);
+            let read: Vec<usize> = computed
+                .chain(filter)
+                .flat_map(Expr::columns)
+                .map(|at| at as usize)
+                .chain(returned)
+                .collect();
+            writer.carried = writer.layout.carried_columns(Some(assigned.as_slice()));
+            writer.carried.retain(|at| !read.contains(at));
         }
         writer
     }
@@ -337,8 +355,10 @@ async fn find_conflict(
         return Ok(Some(Vec::new()));
     }
     let mut old: Vec<Datum> = Vec::with_capacity(table.columns.len() * 2);
+    // The row is locked, so its large values are the latest ones.
+    let (layout, carried, read) = (&*writer.layout, &writer.carried[..], Read::ConstraintCheck);
     match candidates[hit].1 {
-        None => writer.layout.primary.decoder(None).decode(keys[hit].as_bytes(), value, &mut old)?,
+        None => large_values::decode(layout, (&keys[hit], value), carried, read, &mut old, cx).await?,
         Some(at) => {
             let key = claims::row_of_entry(&writer.layout, at, &keys[hit], value)?;
             let options = lock_options(lock, sql::plan::LockWaitPolicy::Block, cx);
@@ -352,7 +372,7 @@ async fn find_conflict(
             };
             let value = values.pop().flatten();
             if let Some(value) = &value {
-                writer.layout.primary.decoder(None).decode(key.as_bytes(), value, &mut old)?;
+                large_values::decode(layout, (&key, value), carried, read, &mut old, cx).await?;
             } else if !locks_only_row {
                 return Err(corrupt("an index entry refers to a row that does not exist"));
             }
@@ -442,7 +462,7 @@ async fn upsert(
     }
     writer.tree.as_ref().map_or(Ok(()), |tree| tree.refuse_move(&new, cx))?;
     writer.complete_new(&mut new, cx).await?;
-    cx.waiting(|cx| writer.check(&new, checks, cx)).await?;
+    writer.check_carrying(&new, checks, cx).await?;
     touched.insert(writer.key(&new, cx)?, cx)?;
     let old = &both[..width];
     read_at.require_unchanged(writer, [old], "updated", cx)?;

@@ -54,6 +54,11 @@ pub fn write_index<'r>(
     let mut moved = Vec::new();
     for (old, new) in changes {
         cx.session().cancel.check()?;
+        if let Some(old) = old
+            && super::large_values::skips_index(layout, index.position, old, new)?
+        {
+            continue;
+        }
         let of = |row: Option<&[Datum]>, cx: &Cx<'_>| {
             row.map_or(Ok(Vec::new()), |row| entries(index, row, &cx.eval()))
         };

@@ -1,22 +1,39 @@
 //! The columns that a DELETE needs: those from which the keys of a row and of its index entries are made.
 //!
 //! The leaseholder filters and locks the rows, and returns only these columns. Foreign keys need no others, because
-//! they refer to unique indexes.
+//! they refer to unique indexes. But the writer must learn which values lie apart (LV4).
+
+use std::sync::Arc;
 
 use catalog::TableLayout;
-use datum::Datum;
+use datum::{Datum, Type};
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 
 /// Makes the program of a scan of the primary index return NULL for all other columns. So they are not decoded either.
-pub(crate) fn omit_others(program: &mut Program, layout: &TableLayout) {
+///
+/// Of a column that may lie apart, it returns the whole value. At the positions `carried` it returns only a reference,
+/// and NULL for a value inside of the row. That needs cluster version 9.
+pub(crate) fn omit_others(program: &mut Program, layout: &TableLayout, carried: &[usize]) {
     let Output::Rows(outputs) = &mut program.output else { return };
     let needed = key_columns(layout);
     for output in outputs.iter_mut() {
-        if let Expr::Column(ordinal, ty) = *output
-            && !needed.contains(&ordinal)
-        {
-            *output = Expr::Const(Datum::Null, ty);
+        match *output {
+            Expr::Column(ordinal, _) if carried.contains(&(ordinal as usize)) => {
+                *output = Expr::Column(ordinal, Type::Void);
+            }
+            Expr::Column(ordinal, ty)
+                if !needed.contains(&ordinal) && !layout.apart.contains(&(ordinal as usize)) =>
+            {
+                *output = Expr::Const(Datum::Null, ty);
+            }
+            _ => {}
+        }
+    }
+    if !carried.is_empty() {
+        let columns = Arc::make_mut(&mut program.layout).value.iter_mut();
+        for column in columns.filter(|column| carried.contains(&(column.ordinal as usize))) {
+            (column.ty, column.missing) = (Type::Void, Datum::Null);
         }
     }
 }

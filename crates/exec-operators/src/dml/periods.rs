@@ -24,7 +24,7 @@ use sql::plan::RowLock;
 use txn::{CheckKind, OwnWrites, ScanOptions, SharedChecks};
 
 use super::foreign_keys::{foreign_key, lock_for_targets, missing_target, target_of};
-use super::referencing::{Side, Wanted, convert, find, scans};
+use super::referencing::{Side, Use, Wanted, convert, find, scans};
 use super::{boxed, claims, violation};
 use crate::Cx;
 use crate::homes::Access;
@@ -134,7 +134,7 @@ pub(super) async fn check_still_covered(
     if periods.is_empty() {
         return Ok(());
     }
-    let wanted = Wanted { max: 1, lock: RowLock::KeyShare, periods: &periods };
+    let wanted = Wanted { max: 1, lock: RowLock::KeyShare, periods: &periods, used: Use::Check };
     let side: Side<'_> = (&target, &key.target_columns);
     if boxed(find(others, side, (&gone.child, &key.columns), wanted, cx)).await?.is_empty() {
         return Ok(());

@@ -25,6 +25,7 @@ use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 use txn::{OwnWrites, Read, ScanOptions};
 
+use super::large_values;
 use super::searches_ahead::{self, Found};
 use super::tree_writer::TreeWriter;
 use crate::Cx;
@@ -121,7 +122,7 @@ pub(super) fn referencing(
     cx: &mut Cx<'_>,
 ) -> impl Future<Output = Result<Vec<Vec<Datum>>>> {
     // A check only waits for a transaction that is deleting the rows.
-    find(key, target, child, Wanted { max, lock: RowLock::KeyShare, periods: &[] }, cx)
+    find(key, target, child, Wanted { max, lock: RowLock::KeyShare, periods: &[], used: Use::Check }, cx)
 }
 
 /// Which referencing rows a caller needs.
@@ -133,6 +134,17 @@ pub(super) struct Wanted<'a> {
     pub lock: RowLock,
     /// If there are any, the key lacks the value of the last column, which must overlap one of these.
     pub periods: &'a [Datum],
+    pub used: Use,
+}
+
+/// What the caller does with the rows. They [carry](super::large_values) the large values that it does not need.
+#[derive(Clone, Copy)]
+pub(super) enum Use {
+    /// It reads only the columns of the foreign key.
+    Check,
+    /// It deletes them, and fires no trigger.
+    Deletion,
+    Whole,
 }
 
 /// [`referencing`] with further choices.
@@ -264,7 +276,7 @@ async fn stored_rows(
     key: &[Datum],
     target: Side<'_>,
     (table, columns): (&Arc<TableDescriptor>, &[ColumnId]),
-    Wanted { mut max, mut lock, periods }: Wanted<'_>,
+    Wanted { mut max, mut lock, periods, used }: Wanted<'_>,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<Vec<Datum>>> {
     let Some(wanted) = column_values(key, target, (table, columns), cx)? else { return Ok(Vec::new()) };
@@ -277,7 +289,8 @@ async fn stored_rows(
     cx.counters().scanned(counted, 1, 0);
     let hashed = wanted.first().filter(|_| reads_hashes(&layout, &program));
     let hashed = hashed.and_then(|column| Some((table.column_ordinal(column.id)?, &column.value)));
-    let search = Search { layout: &layout, spans, program: Arc::new(program), counted, max, lock, hashed };
+    let program = Arc::new(program);
+    let search = Search { layout: &layout, spans, program, counted, max, lock, hashed, columns, used };
     let (mut keys, mut rows) = search.run(cx).await?;
     let has_values = |row: &Vec<Datum>| {
         (periods.is_empty() || unsent.is_some())
@@ -416,6 +429,9 @@ struct Search<'a> {
     lock: RowLock,
     /// If it scans a hash index: the position of the column, and the value that a row must have there.
     hashed: Option<(usize, &'a Datum)>,
+    /// Those of the foreign key.
+    columns: &'a [ColumnId],
+    used: Use,
 }
 
 impl Search<'_> {
@@ -424,7 +440,22 @@ impl Search<'_> {
     }
 
     /// Adds the rows that exist. Returns how many of them match.
-    fn decode(&self, keys: &[Key], values: Vec<Option<Bytes>>, out: &mut Vec<Vec<Datum>>) -> Result<usize> {
+    async fn decode(
+        &self,
+        keys: &[Key],
+        mut values: Vec<Option<Bytes>>,
+        out: &mut Vec<Vec<Datum>>,
+        cx: &mut Cx<'_>,
+    ) -> Result<usize> {
+        if values.iter().flatten().any(|value| datum::apart::has_references(value)) {
+            let carried = match self.used {
+                Use::Check => large_values::all_but(self.layout, self.columns),
+                Use::Deletion => self.layout.carried_columns(None),
+                Use::Whole => Vec::new(),
+            };
+            let read = Read::ConstraintCheck;
+            super::boxed(large_values::fetch(self.layout, keys, &mut values, &carried, read, cx)).await?;
+        }
         let (decoder, before) = (self.layout.primary.decoder(None), out.len());
         for (key, value) in keys.iter().zip(values) {
             if let Some(value) = value {
@@ -454,7 +485,7 @@ impl Search<'_> {
                 if self.lock == RowLock::Update {
                     super::key_locks::note_locked(keys.clone(), cx);
                 }
-                matches += self.decode(&keys, values, &mut out)?;
+                matches += self.decode(&keys, values, &mut out, cx).await?;
                 all.extend(keys);
                 continue;
             }
@@ -487,7 +518,7 @@ impl Search<'_> {
                     }
                     false => cx.tx.get(&keys, Read::ConstraintCheck).await?,
                 };
-                matches += self.decode(&keys, found, &mut out)?;
+                matches += self.decode(&keys, found, &mut out, cx).await?;
                 all.extend(keys);
                 if matches >= max {
                     return Ok((all, out));

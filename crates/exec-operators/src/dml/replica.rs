@@ -3,11 +3,13 @@
 //! A bound COPY FROM describes the table. Its columns are those that the publisher sends, and a *line* has their values.
 //! The session is a replica, so foreign keys do nothing. Statement triggers do not fire.
 
+use std::sync::Arc;
+
 use base::Key;
 use base::map::{HashMap, HashSet};
 use catalog::{DescriptorId, Snapshot};
 use datum::row::Decoder;
-use datum::{Batch, Datum, Error, Result};
+use datum::{Batch, Datum, Error, Result, RowLayout};
 use exec_state::basics::error::corrupt;
 use proto::BoxFuture;
 use sql::plan::{LockWaitPolicy, RowLock, RowStep};
@@ -185,25 +187,29 @@ impl ReplicaWriter<'_> {
         }
         let lock = has_room(cx).then(|| lock_options(lock, LockWaitPolicy::Block, cx));
         cx.tx.row_locks.of_scans += keys.len();
-        let mut values = cx.tx.get(&keys, lock.map_or(Read::ForWrite, Read::Lock)).await?.into_iter();
+        let read = lock.map_or(Read::ForWrite, Read::Lock);
+        let mut values = cx.tx.get(&keys, read).await?.into_iter();
         let mut rows = Vec::with_capacity(places.len());
-        let mut decoders: HashMap<DescriptorId, Decoder> = HashMap::default();
+        let mut decoders: HashMap<DescriptorId, (Arc<RowLayout>, Decoder)> = HashMap::default();
         for place in places {
             let Some((place, value)) = place.and_then(|place| Some((place, values.next().flatten()?))) else {
                 rows.push(None);
                 continue;
             };
-            let decoder = match decoders.remove(&place.table) {
-                Some(decoder) => decoder,
+            let (layout, decoder) = match decoders.remove(&place.table) {
+                Some(known) => known,
                 None => {
                     let table = cx.session().catalog.snapshot.table_by_id(place.table);
                     let table = table.ok_or_else(|| corrupt("the table of a row does not exist"))?;
-                    cx.layout(table)?.primary.decoder(None)
+                    let layout = cx.layout(table)?.primary.clone();
+                    let decoder = layout.decoder(None);
+                    (layout, decoder)
                 }
             };
+            let value = cx.tx.whole_row(&layout, &place.key, value, read).await?;
             let mut row = Vec::new();
             decoder.decode(place.key.as_bytes(), &value, &mut row)?;
-            decoders.insert(place.table, decoder);
+            decoders.insert(place.table, (layout, decoder));
             rows.push(Some(match &self.writer.tree {
                 Some(tree) => tree.row_of(place.table, row, cx)?,
                 None => row,

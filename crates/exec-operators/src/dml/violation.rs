@@ -38,6 +38,13 @@ pub fn with_failing_row(error: Error, table: &TableDescriptor, row: &[Datum], cx
     }
 }
 
+/// Whether an error has the detail of [`with_failing_row`], and does not come from a routine.
+pub(super) fn has_failing_row(error: &Error) -> bool {
+    let fields = error.fields();
+    fields.context.is_none()
+        && fields.detail.as_ref().is_some_and(|it| it.starts_with("Failing row contains"))
+}
+
 /// The error 23502.
 pub(crate) fn not_null(table: &TableDescriptor, ordinal: usize, row: &[Datum], cx: &Cx<'_>) -> Error {
     let column = &table.columns[ordinal].name;

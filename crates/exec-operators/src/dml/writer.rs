@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use sql_eval::{EvalContext, Expr};
 
 use super::claims::{self, KeySource};
+use super::large_values::{self, ValueChanges};
 use super::regional_keys::{self, NewKeys, Origin};
 use super::routing::PartitionConstraint;
 use super::tree_writer::TreeWriter;
@@ -44,6 +45,8 @@ pub struct RowWriter {
     pub(crate) random: Vec<usize>,
     /// It belongs to an INSERT without triggers and ON CONFLICT.
     pub(crate) is_plain_insert: bool,
+    /// The positions of the columns whose large values ON CONFLICT DO UPDATE does not fetch.
+    pub(crate) carried: Vec<usize>,
 }
 
 /// An entry of a secondary index.
@@ -54,7 +57,7 @@ pub struct Entry {
     pub unique: bool,
 }
 
-/// The value of a row in the primary index. `buffer` is only for reuse.
+/// The value of a whole row in the primary index. `buffer` is only for reuse.
 pub fn row_value(
     layout: &TableLayout,
     row: &[Datum],
@@ -63,10 +66,14 @@ pub fn row_value(
 ) -> Result<Bytes> {
     buffer.clear();
     layout.primary.encode_value_into(row, buffer)?;
+    Ok(with_xmin(layout, xmin, buffer))
+}
+
+fn with_xmin(layout: &TableLayout, xmin: Option<u32>, value: &mut Vec<u8>) -> Bytes {
     if let Some(xmin) = xmin {
-        layout.primary.append_to_value(catalog::XMIN_ID, &Datum::Oid(xmin), buffer);
+        layout.primary.append_to_value(catalog::XMIN_ID, &Datum::Oid(xmin), value);
     }
-    Ok(Bytes::copy_from_slice(buffer))
+    Bytes::copy_from_slice(value)
 }
 
 /// Writes the rows and entries of an update, after its deletions. Each move comes with its position in `puts`.
@@ -107,6 +114,7 @@ impl RowWriter {
             tree: None,
             random: Vec::new(),
             is_plain_insert: false,
+            carried: Vec::new(),
         }
     }
 
@@ -222,6 +230,24 @@ impl RowWriter {
         self.tree.as_ref().map_or_else(|| self.constraint.check(table, row, cx), |tree| tree.check(row, cx))
     }
 
+    /// [`RowWriter::check`] for a row that may carry large values. The error shows them.
+    pub(super) async fn check_carrying(
+        &self,
+        row: &[Datum],
+        checks: &[(String, Expr)],
+        cx: &mut Cx<'_>,
+    ) -> Result<()> {
+        match cx.waiting(|cx| self.check(row, checks, cx)).await {
+            Err(error)
+                if violation::has_failing_row(&error) && large_values::has_carried(&self.layout, row) =>
+            {
+                let row = super::boxed(large_values::whole(&self.layout, row, cx)).await?;
+                Err(violation::with_failing_row(error, self.table(), &row, cx))
+            }
+            checked => checked,
+        }
+    }
+
     /// The values of an index's expression keys.
     pub(crate) fn expression_values(
         index: &IndexLayout,
@@ -290,11 +316,13 @@ impl RowWriter {
                 uniques.push((None, i, puts.len()));
             }
             let key = self.layout.row_key(row)?;
-            let mut value = row_value(&self.layout, row, xmin, &mut buffer)?;
+            let value = row_value(&self.layout, row, xmin, &mut buffer)?;
+            let (mut value, large) = large_values::divide(&self.layout, &key, value, cx)?;
             if cx.tx.reinserts(&key)? {
                 value = catalog::reinserted(&value).into();
             }
             puts.push((key, value));
+            puts.extend(large);
             for (at, index) in self.layout.secondary.iter().enumerate() {
                 if index.state == IndexState::DeleteOnly {
                     continue;
@@ -374,7 +402,7 @@ impl RowWriter {
         claims::duplicate(&self.layout, row, index, cx.session())
     }
 
-    /// Deletes a row and its index entries.
+    /// Deletes a row, its index entries and its large values.
     pub fn delete(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
         if let Some(tree) = &self.tree {
             return tree.delete(row, cx);
@@ -407,11 +435,15 @@ impl RowWriter {
         {
             let eval = cx.eval();
             for index in &self.layout.secondary {
-                if let Some(entry) = Self::entry(index, row, &eval)? {
+                if !large_values::skips_index(&self.layout, index.position, row, None)?
+                    && let Some(entry) = Self::entry(index, row, &eval)?
+                {
                     keys.push(entry.key);
                 }
             }
         }
+        let large = large_values::keys_of(&self.layout, &keys[0], row, cx);
+        keys.extend(large);
         super::inverted::write(&self.layout, std::iter::once((Some(row), None)), cx)?;
         if cx.tx.orders_changes(&self.layout.table) {
             cx.tx.note_row(&self.layout.table, RowWrite::Delete(&keys[0]))?;
@@ -435,6 +467,7 @@ impl RowWriter {
         let mut moved: BTreeSet<KeySource> = BTreeSet::new();
         let mut rekeyed: Vec<Key> = Vec::new();
         let mut moved_entries: Vec<Key> = Vec::new();
+        let mut large = ValueChanges::default();
         // The rows that get other keys, with their positions in `puts`.
         let (mut in_place, mut moves) = (0, Vec::new());
         let (xmin, mut buffer) = (pairs.first().map(|_| cx.session().written_xmin()), Vec::new());
@@ -443,7 +476,10 @@ impl RowWriter {
                 let written = puts.len() + deletes.len();
                 let (old_key, new_key) = (self.layout.row_key(old)?, self.layout.row_key(new)?);
                 let mut changes_key = old_key != new_key;
-                let mut value = row_value(&self.layout, new, xmin, &mut buffer)?;
+                buffer.clear();
+                self.layout.primary.encode_update_into(new, &mut buffer)?;
+                let value = with_xmin(&self.layout, xmin, &mut buffer);
+                let mut value = large.add(&self.layout, (&old_key, *old), (&new_key, *new), value, cx)?;
                 if changes_key {
                     moves.push((cx.tx.begin_move(&old_key, &new_key)?, puts.len()));
                     cx.tx.note_relocated(&old_key, &new_key)?;
@@ -458,6 +494,9 @@ impl RowWriter {
                 }
                 puts.push((new_key, value));
                 for (at, index) in self.layout.secondary.iter().enumerate() {
+                    if large_values::skips_index(&self.layout, index.position, old, Some(*new))? {
+                        continue;
+                    }
                     let before = cx.waiting(|cx| Self::entry(index, old, &cx.eval())).await?;
                     let after = cx.waiting(|cx| Self::entry(index, new, &cx.eval())).await?;
                     let same_key = match (&before, &after) {
@@ -517,6 +556,9 @@ impl RowWriter {
         if !checks.is_empty() {
             let rows: Vec<&[Datum]> = pairs.iter().map(|(_, new)| *new).collect();
             super::boxed(self.check_changed_keys(&checks, &rows, &moved, cx)).await?;
+        }
+        if !large.is_empty() {
+            super::boxed(large.write(cx)).await?;
         }
         put_updated(puts, moves, cx)?;
         cx.counters().changed(&self.layout.table, RowChange::Update(in_place), pairs.len());

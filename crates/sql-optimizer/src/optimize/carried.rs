@@ -26,7 +26,9 @@ impl Lowering<'_, '_> {
                 let assigned = set.iter().map(|it| it.0).collect();
                 (&**table, input, Some(assigned), read.chain(returning.iter()).collect())
             }
-            PlanKind::Delete { table, input, returning } => (&**table, input, None, returning.iter().collect()),
+            PlanKind::Delete { table, input, returning } => {
+                (&**table, input, None, returning.iter().collect())
+            }
             _ => return,
         };
         let inputs = |index: &IndexDescriptor| {

@@ -125,6 +125,7 @@ pass_on! {
 
     // Limits of later requests, and the end of locks that no statement has used.
     fn spill_beyond(&mut self, bytes: u64);
+    fn admit_row(&mut self, bytes: usize, written_bytes: usize) -> txn::Result<()>;
     fn refuse_wide_reads(&mut self) -> WideReadRefusal;
     fn refuse_lock_waits(&mut self) -> WaitRefusal;
     fn reserve_unpacked(&mut self, cost: usize) -> bool;

@@ -194,7 +194,8 @@ impl PrivateLoad {
 }
 
 impl LoadedTable {
-    /// Copies the final values of its indexes from the write buffer. The keys of a dropped index stay behind.
+    /// Copies the final values of its indexes, and its large values, from the write buffer. The keys of a dropped index
+    /// or column stay behind.
     async fn load(
         &self,
         txn: &txn::Transaction,
@@ -208,6 +209,8 @@ impl LoadedTable {
         if planted::on(Bug::LoadSkipsIndex) {
             spans.pop();
         }
+        spans.extend(self.old.value_indexes().flat_map(|index| self.old.index_spans(index).to_vec()));
+        spans.sort_unstable();
         for span in spans {
             let owner = KeyOwner::of(span.start.as_bytes()).expect("the span of an index names its storage");
             let mut moved = owner.place.prefix(self.new.storage_id, None).as_bytes().to_vec();
