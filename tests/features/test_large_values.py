@@ -150,6 +150,28 @@ def test_a_statement_that_does_not_use_a_value_neither_reads_nor_logs_it(t, kind
     t.assert_whole()
 
 
+def test_writers_carry_values_past_indexes_joins_upserts_and_cascades(t):
+    t.create()
+    t("CREATE TABLE site (id int PRIMARY KEY) WITH (autovacuum_enabled = false); INSERT INTO site VALUES (1), (2)")
+    t("ALTER TABLE t ADD site int REFERENCES site ON DELETE CASCADE, ADD CHECK (hits >= 0)")
+    t("CREATE INDEX by_hash ON t (md5(body)); CREATE INDEX by_term ON t USING gin ((ARRAY[left(body, 8)]))")
+    for statement in (
+        HIT,
+        "UPDATE t SET site = 1 WHERE id < 2",
+        "UPDATE t SET hits = hits + 1 WHERE id < 4 AND hits >= (SELECT min(id) FROM site)",
+        "INSERT INTO t VALUES (1, 0, '') ON CONFLICT (id) DO UPDATE SET hits = t.hits + 1",
+    ):
+        t.assert_free(statement)
+    with pytest.raises(psycopg.errors.CheckViolation) as violation:
+        t("UPDATE t SET hits = -1 WHERE id = 1")
+    assert violation.value.diag.message_detail == f"Failing row contains (1, -1, {text(1)[:64]}..., 1)."
+    t.assert_whole()
+    t("DROP INDEX by_hash, by_term")
+    for statement in ("DELETE FROM site", "DELETE FROM t WHERE id > 5", "DELETE FROM t WHERE id = 2"):
+        t.assert_free(statement)
+    t.assert_whole(expected={id: text(id) for id in (3, 4, 5)})
+
+
 def test_only_the_used_one_of_two_values_is_read_or_logged(t):
     t.create()
     t("ALTER TABLE t ADD notes text")
