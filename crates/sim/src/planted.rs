@@ -126,6 +126,11 @@ const BUGS: &[(&str, &str, fn())] = &[
         "--faults hand-over --workloads documents --pin sql.large_value_bytes=64",
         || datum(datum::planted::Bug::LeaseholderDropsReference),
     ),
+    (
+        "note-without-large-value",
+        "--faults hand-over --workloads documents --pin sql.large_value_bytes=64",
+        || exec(exec::planted::Bug::NoteWithoutLargeValue),
+    ),
     ("ignore-gc-threshold", "--workloads bank", || range(range::planted::Bug::IgnoreGcThreshold)),
     ("export-skips-old-intents", "--faults slow-apply --workloads export,bulk", || {
         range(range::planted::Bug::ExportSkipsOldIntents)
