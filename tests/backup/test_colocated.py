@@ -66,6 +66,17 @@ def test_a_backup_does_not_ask_each_shard(shop):
     assert 0 < pages < 16
 
 
+def test_columns_without_large_values_do_not_enlarge_a_manifest(shop, folder):
+    def manifest_bytes(name):
+        run(shop, f"BACKUP TABLE totals INTO 'nodelocal://1/{name}'")
+        [manifest] = folder.glob(f"**/{name}/manifests/*/*.full")
+        return manifest.stat().st_size
+
+    narrow = manifest_bytes("narrow")
+    run(shop, "ALTER TABLE totals " + ", ".join(f"ADD note{n} text" for n in range(20)))
+    assert manifest_bytes("wide") < 2 * narrow
+
+
 def test_a_new_tenant_is_an_update_for_slots_and_a_new_key_for_feeds(shop):
     run(shop, "SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
     cursor = now(shop)

@@ -3,6 +3,7 @@
 use backup_files::Layer;
 use base::{Key, Span};
 use catalog::{KeyOwner, ShardGroup, keys};
+use datum::apart;
 use jobs::{NewPiece, encode};
 use proto::{RangeStatus, ShardFilter};
 
@@ -17,12 +18,14 @@ base::threshold! {
 }
 
 /// Fewer spans that cover these sorted ones: one for each kind of system key, and at most `rows_max` for rows.
+/// The large values of a table share one, because most columns have none.
 pub fn hulls(spans: &[Span], rows_max: usize) -> Vec<Span> {
     let first_row = keys::first_row();
     let (system, rows) = spans.split_at(spans.partition_point(|span| span.start < first_row));
     let kinds = system.chunk_by(|a, b| {
         a.start.as_bytes().get(..SYSTEM_KIND_BYTES) == b.start.as_bytes().get(..SYSTEM_KIND_BYTES)
     });
+    let rows: Vec<Span> = rows.chunk_by(are_values_of_one_table).filter_map(hull).collect();
     kinds.chain(rows.chunks(rows.len().div_ceil(rows_max).max(1))).filter_map(hull).collect()
 }
 
@@ -39,6 +42,15 @@ pub fn exports(spans: &[Span], rows_max: usize) -> Vec<(Span, Option<ShardFilter
         exports.extend(hull(group).map(|span| (span, Some(filter))));
     }
     exports
+}
+
+/// Whether both spans have large values of the same storage, in the same place.
+fn are_values_of_one_table(a: &Span, b: &Span) -> bool {
+    let table_of = |span: &Span| {
+        let owner = KeyOwner::of(span.start.as_bytes())?;
+        apart::column_of(owner.index?).map(|_| (owner.place, owner.storage))
+    };
+    table_of(a).is_some_and(|table| table_of(b) == Some(table))
 }
 
 fn hull(spans: &[Span]) -> Option<Span> {
@@ -125,6 +137,13 @@ mod tests {
         assert_eq!(hulls(&all, 2), expected);
         assert_eq!(hulls(&rows, usize::MAX), rows);
         assert_eq!(hulls(&[], 1), []);
+    }
+
+    #[test]
+    fn the_large_values_of_a_table_are_one_span() {
+        let values = |storage: u32, column: u32| keys::index_span(storage, apart::index_of(column));
+        let all = [keys::index_span(7, 1), values(7, 2), values(7, 3), values(7, 9), values(8, 2)];
+        assert_eq!(hulls(&all, usize::MAX), [all[0].clone(), hull(&all[1..4]).unwrap(), all[4].clone()]);
     }
 
     #[test]

@@ -190,7 +190,7 @@ impl Changes {
 struct State {
     txn: Transaction,
     spans: VecDeque<Span>,
-    /// The scans of system keys cover more than these.
+    /// The scans of system keys and of large values cover more than these.
     wanted: (Vec<Span>, SpanCursor),
     page: VecDeque<Entry>,
 }

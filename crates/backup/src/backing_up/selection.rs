@@ -195,7 +195,10 @@ impl Service {
             let mut sum = Sum::default();
             entries.iter().for_each(|entry| sum.add(&entry.key, entry.value.as_deref().unwrap_or_default()));
             manifest.sums.add(&keys::descriptors(), sum);
-            selection.parts.iter().for_each(|part| manifest.sums.add(&part.span, Sum::default()));
+            // Most columns have no large values, and the job's checkpoint has this list. The pieces add those that do.
+            for part in selection.parts.iter().filter(|part| part.kind != PartKind::LargeValues) {
+                manifest.sums.add(&part.span, Sum::default());
+            }
         }
         let prefix = format!("catalog-{:016x}", self.env.rng().next_u64());
         let mut writer = collection.writer(&details.layer, prefix, details.target.key.clone());
