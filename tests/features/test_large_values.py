@@ -368,9 +368,13 @@ def test_lv2_values_move_with_their_rows_between_regions(cluster):
     nodes[0].sql("CREATE DATABASE shop PRIMARY REGION eu REGIONS us, asia")
     with psycopg.connect(nodes[0].url("shop"), autocommit=True) as session:
         t = Documents(nodes[0], nodes[0].url("shop"), session)
+        before = nodes[0].metrics()[LOGGED]
         t.create(locality="LOCALITY REGIONAL BY ROW")
         t("UPDATE t SET crdb_region = 'us' WHERE id % 2 = 0")
         t.change_in_each_way()
+        # The last commit spans two regions. It logs the moved value as an intent, and again after its answer.
+        inserted, relocated, edited, moved = ROWS, ROWS // 2, 1, 2
+        eventually(lambda: nodes[0].metrics()[LOGGED] - before > (inserted + relocated + edited + moved) * VALUE_BYTES)
         t.assert_free(HIT)
         t.assert_free("SELECT sum(hits) FROM t")
         t.assert_whole()
@@ -385,6 +389,14 @@ def test_rows_stay_whole_until_version_9_and_are_divided_by_their_next_update(st
         t.create()
         assert t.cost("SELECT body FROM t")[0] == 0
         assert t.cost(HIT)[1] > 10 * VALUE_BYTES / 2
+        # The leaseholder still runs a one-row change without its gateway.
+        at_gateway = node.metrics()["holdfast_sql_point_writes_total"]
+        for _ in range(10):
+            t(HIT)
+            t.edit(6, text("at version 8"))
+        assert node.metrics()["holdfast_sql_point_writes_total"] - at_gateway < 10
+        t("DELETE FROM t WHERE id > 6")
+        del t.expected[7]
     node.stop()
     node.flags = [flag for flag in node.flags if flag not in ("--hold-version", "8")]
     node.start()

@@ -317,8 +317,8 @@ impl Open {
             && open.residual.is_none()
             && let Some(program) = &mut open.program
         {
-            let carried = if cx.node.stores_values_apart() { plan.carried.as_slice() } else { &[] };
-            crate::dml::key_columns::omit_others(Arc::make_mut(program), &open.layout, carried);
+            let skips = cx.node.stores_values_apart();
+            crate::dml::key_columns::omit_others(Arc::make_mut(program), &open.layout, &plan.carried, skips);
         }
         open.target = target;
         open.restart(spans, limit, first_rows);

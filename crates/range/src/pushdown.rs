@@ -20,7 +20,12 @@ pub(crate) struct Changed {
 /// [`apply`] for a statement that its gateway cannot cancel any more. If the expressions take long, it fails with an
 /// error after which each release runs the statement at the gateway. It does so too if the change concerns a large
 /// value, because that has a key of its own (LV5).
-pub(crate) fn apply_if_quick(update: &RowUpdate, key: &[u8], old: Option<&[u8]>, version: &ClusterVersion) -> Result<Changed, KvError> {
+pub(crate) fn apply_if_quick(
+    update: &RowUpdate,
+    key: &[u8],
+    old: Option<&[u8]>,
+    version: &ClusterVersion,
+) -> Result<Changed, KvError> {
     let is_slow = || base::long_polls::is_long().then_some(Interrupt::TimedOut);
     let is_large = |outcome: &RowOutcome| match &outcome.write {
         Some(Some(value)) if version.is_active(Version::RELEASE_0_6) => update.has_large_value(value),

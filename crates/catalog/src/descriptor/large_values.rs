@@ -82,7 +82,7 @@ impl TableDescriptor {
         // A row with a new key needs copies of its values (LV2), and the key of a partition may read any column.
         if carried.is_empty()
             || self.is_tree()
-            || self.is_partition()
+            || (self.is_partition() && assigned.is_some())
             || layout::primary_key_ordinals(self).iter().any(is_assigned)
         {
             return Vec::new();

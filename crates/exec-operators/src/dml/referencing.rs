@@ -450,8 +450,9 @@ impl Search<'_> {
         if values.iter().flatten().any(|value| datum::apart::has_references(value)) {
             let carried = match self.used {
                 Use::Check => large_values::all_but(self.layout, self.columns),
-                Use::Deletion => self.layout.carried_columns(None),
-                Use::Whole => Vec::new(),
+                // The row of a partition may go through the writer of its parent.
+                Use::Deletion if !self.layout.table.is_partition() => self.layout.carried_columns(None),
+                Use::Deletion | Use::Whole => Vec::new(),
             };
             let read = Read::ConstraintCheck;
             super::boxed(large_values::fetch(self.layout, keys, &mut values, &carried, read, cx)).await?;

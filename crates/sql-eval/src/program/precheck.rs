@@ -92,6 +92,25 @@ mod tests {
     }
 
     #[test]
+    fn a_mention_gives_null_for_a_value_and_fails_at_a_reference() {
+        let row = [Datum::Bool(true), Datum::text("x".repeat(apart::BYTES_MIN.get()))];
+        let whole = layout().encode_value(&row).unwrap();
+        let (short, _) = apart::split(&whole, |_| true).unwrap().unwrap();
+        let run = |output: &Output, value: &[u8]| -> datum::Result<Datum> {
+            let program = Program { layout: Arc::new(layout()), filter: None, output: output.clone() };
+            let mut runner = ProgramRunner::new(Arc::new(program))?;
+            runner.push(&[], value)?;
+            Ok(runner.finish()?.row(0)[0].clone())
+        };
+        let mut output = Output::Rows(vec![Output::mention(1, Type::Text)]);
+        assert!(run(&output, &whole).unwrap().is_null());
+        assert!(apart::is_not_fetched(&run(&output, &short).unwrap_err()));
+        output.reveal(&[1]);
+        let carried = apart::join(&short, |_, _| apart::Part::Carried).unwrap();
+        assert!(matches!(run(&output, &carried), Ok(Datum::Apart(_))));
+    }
+
+    #[test]
     fn the_stored_rows_include_those_that_cannot_be_tested() {
         assert!(!push(false, Output::Sample(Output::SHARE_OF_ALL)).unwrap());
         assert!(push(true, Output::Sample(Output::SHARE_OF_ALL)).unwrap());
