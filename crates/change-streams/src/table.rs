@@ -36,11 +36,9 @@ impl Table {
     pub fn new(descriptor: Arc<TableDescriptor>, catalog: Arc<Snapshot>) -> Result<Table> {
         let names = names(&descriptor, &catalog);
         let layout = TableLayout::new(&descriptor, |index| sql::bind_index(&descriptor, index, &names))?;
-        let is_key: Vec<bool> =
-            (0..descriptor.columns.len()).map(|at| layout.key_ordinals.contains(&at)).collect();
         Ok(Table {
             decoder: layout.primary.decoder(None),
-            key_decoder: layout.primary.decoder(Some(&is_key)),
+            key_decoder: layout.key_decoder(),
             all_values: WantedValues::all(&layout.primary),
             descriptor,
             catalog,
