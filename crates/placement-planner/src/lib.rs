@@ -14,6 +14,7 @@ pub mod cost;
 pub mod cuts;
 pub mod fit;
 pub mod forced_regrouping;
+pub mod large_values;
 mod locality;
 pub mod plan;
 pub mod planted;

@@ -31,6 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::{GroupId, NodeId, Span};
+use catalog::IndexId;
 use catalog::zone::Zone;
 use proto::{RangeDescriptor, RangeLoad, SpanSet};
 use serde::{Deserialize, Serialize};
@@ -107,6 +108,8 @@ pub struct View {
     pub raft_groups: BTreeMap<GroupId, RangeDescriptor>,
     /// Lists of Raft groups that should become one, on the nodes of the first.
     pub joins: Vec<Vec<GroupId>>,
+    /// The primary index of each storage whose large values have Raft groups of their own.
+    pub primary_indexes: BTreeMap<u32, IndexId>,
     /// The Raft groups with the parts of tied ranges that were split a short time ago. Their ties are not known yet.
     pub just_split: BTreeSet<GroupId>,
     /// How many replicas may be planned for a node beyond those that move at once.
@@ -215,6 +218,11 @@ impl RangeView {
     /// Whether a node has a voter or a non-voter.
     pub fn is_on(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.non_voters.contains(&node)
+    }
+
+    /// Whether it has enough requests to be worth a join.
+    pub(crate) fn is_in_use(&self) -> bool {
+        self.load.requests >= crate::raft_groups::RATE_MIN
     }
 
     /// Whether its load matters.

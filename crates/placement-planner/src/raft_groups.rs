@@ -12,11 +12,11 @@ use catalog::zone::{Zone, ZoneMap};
 use proto::RangeDescriptor;
 use tokio::time::Instant;
 
-use crate::fit;
 use crate::plan::{Cut, Division, RangeView, View, load};
 use crate::splits::RecentSplits;
 use crate::ties::Ties;
 use crate::unions::Unions;
+use crate::{fit, large_values};
 
 base::threshold! {
     /// Whether ranges that transactions use together share a Raft group.
@@ -29,7 +29,7 @@ base::threshold! {
 pub(crate) const RANGES_MAX: usize = 512;
 /// Groups join if so many transactions per second tie them all together, or tie each of their tables to anything. So do
 /// the requests of a group with guests.
-const RATE_MIN: f64 = 5.0;
+pub(crate) const RATE_MIN: f64 = 5.0;
 /// A tie counts if the ties of its quieter side have this share of that side's requests.
 const SHARE_MIN: f64 = 0.02;
 /// With fewer requests per second, a group is idle.
@@ -127,6 +127,9 @@ impl Regrouping {
                     cluster.into_iter().filter(|id| view.may_share(&view.ranges[id])).collect();
                 view.joins.extend((joining.len() > 1).then_some(joining));
             }
+            taken.extend(view.joins.iter().flatten());
+            let with_values = rows_with_values(view, zones, &taken);
+            view.joins.extend(with_values);
         }
         advice
     }
@@ -228,15 +231,7 @@ impl<'v> Cluster<'v> {
 
 /// The strongest tie unites its sides first. No cluster has one of the `taken` groups.
 fn clusters(view: &View, zones: &ZoneMap, ties: &Ties, taken: &BTreeSet<GroupId>) -> Vec<Vec<GroupId>> {
-    let first_row = catalog::keys::first_row();
-    let may_join = |id: &GroupId| {
-        let range = &view.ranges[id];
-        let is_plain = allows_groups(&range.zone) && range.non_voters.is_empty();
-        is_plain
-            && !taken.contains(id)
-            && range.span.end > first_row
-            && zones.boundary_in(&range.span).is_none()
-    };
+    let may_join = |id: &GroupId| !taken.contains(id) && has_plain_rows(&view.ranges[id], zones);
     let gather = view.capacity().gather;
     let (ties, mut tables) = (noticeable(view, ties), BTreeMap::<u32, f64>::new());
     // A sample has few of the ties among the hundreds of ranges of a table.
@@ -260,6 +255,34 @@ fn clusters(view: &View, zones: &ZoneMap, ties: &Ties, taken: &BTreeSet<GroupId>
     let clusters = clusters.into_sets();
     let strong = clusters.filter(|(groups, cluster)| cluster.rate >= RATE_MIN || groups.iter().all(is_tied));
     strong.map(|(groups, _)| host_first(groups, view)).collect()
+}
+
+/// Rows that are in use, each with groups of their large values that no tie has brought to them. These leave room for
+/// ranges with ties, such as the end of a growing table.
+fn rows_with_values<'v>(view: &'v View, zones: &ZoneMap, taken: &BTreeSet<GroupId>) -> Vec<Vec<GroupId>> {
+    let may_join = |id: &GroupId| {
+        let range = &view.ranges[id];
+        !taken.contains(id) && view.may_share(range) && has_plain_rows(range, zones)
+    };
+    let gather = view.capacity().gather;
+    let both = |left: &Cluster<'v>, right: &Cluster<'v>| {
+        left.with(right, view, gather).filter(|both| both.bytes <= BYTES_MAX.get() / 2)
+    };
+    let mut clusters = Unions::new();
+    for pair @ [_, rows] in large_values::groups_with_rows(view) {
+        if view.ranges[&rows].is_in_use() && pair.iter().all(may_join) {
+            clusters.unite(pair, |id| Cluster::of(view, id), both);
+        }
+    }
+    clusters.into_sets().map(|(groups, _)| host_first(groups, view)).collect()
+}
+
+/// Whether a group has rows, and lies in one zone that lets them share a Raft group.
+fn has_plain_rows(range: &RangeView, zones: &ZoneMap) -> bool {
+    allows_groups(&range.zone)
+        && range.non_voters.is_empty()
+        && range.span.end > catalog::keys::first_row()
+        && zones.boundary_in(&range.span).is_none()
 }
 
 /// Sorts the groups of a cluster. The others go to the nodes of the first one.

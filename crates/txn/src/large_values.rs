@@ -236,6 +236,9 @@ impl Transaction {
             }
             extents.push((row, first..keys.len()));
         }
+        if let Some(key) = keys.first().filter(|_| !self.is_fixed()) {
+            self.footprint.note(key);
+        }
         let values = match view {
             _ if keys.is_empty() => Vec::new(),
             ReadAt::Snapshot => self.unrecorded_values(&keys, upto).await?,

@@ -15,7 +15,7 @@ use placement_planner::raft_groups::{self, Half, Regrouping};
 use placement_planner::slices::Slicer;
 use placement_planner::ties::Ties;
 use placement_planner::trials::Trials;
-use placement_planner::{cohorts, cuts};
+use placement_planner::{cohorts, cuts, large_values};
 use proto::{BoxFuture, RangeEvent};
 use replica::KeySample;
 use tokio::time::Instant;
@@ -288,6 +288,9 @@ impl Balancer {
 
     /// Notes which Raft groups should join, and returns what must leave them.
     async fn regroup(&self, view: &mut View, zones: &ZoneMap, memory: &mut Memory) -> Vec<Division> {
+        if let Some(catalog) = self.here.overview.catalog() {
+            view.primary_indexes = large_values::primary_indexes(view, &catalog);
+        }
         let forced = IS_FORCED.get().then(|| memory.forced.ties(view, &memory.ties));
         let (ties, idle_after) =
             (forced.as_ref().unwrap_or(&memory.ties), self.limits.with_settings().merge_after);

@@ -180,6 +180,11 @@ impl Overview {
         self.0.zones.read().1.clone()
     }
 
+    /// The latest catalog that this node has read; `None` while it starts or stops.
+    pub fn catalog(&self) -> Option<Arc<catalog::Snapshot>> {
+        Some(self.0.sql.get()?.catalog.latest())
+    }
+
     /// Reads the zones from the catalog as it is now, and keeps them.
     ///
     /// # Errors

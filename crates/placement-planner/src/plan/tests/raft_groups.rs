@@ -93,6 +93,26 @@ fn the_weak_ties_of_one_table_add_up() {
 }
 
 #[test]
+fn large_values_without_requests_join_their_rows_while_these_are_in_use_and_have_room() {
+    let mut planner = Planner::new(&[1; 5]);
+    let row = |id: u64| datum::apart::row_key(key(1, &[id]).as_bytes(), 3);
+    let value = |id: u64| datum::apart::key(row(id).as_bytes(), 2);
+    let edges = [key(0, &[]), row(50), value(10), value(20), value(60), Key::MAX];
+    for (range, edges) in planner.view.ranges.values_mut().skip(1).zip(edges.windows(2)) {
+        range.span = Span::new(edges[0].clone(), edges[1].clone());
+        range.load.requests = if edges[0] < value(0) { 20.0 } else { 0.0 };
+    }
+    planner.view.primary_indexes.insert(1, 3);
+    assert_eq!(planner.joins(&[]), [vec![2, 4, 5], vec![3, 6]]);
+    // Ties come first.
+    assert_eq!(planner.joins(&[(2, 3, 10.0)]), [[2, 3]]);
+    planner.host().bytes = (2 << 30) - MIB;
+    assert_eq!(planner.joins(&[]), [[2, 4], [3, 6]]);
+    planner.host().load.requests = 1.0;
+    assert_eq!(planner.joins(&[]), [[3, 6]]);
+}
+
+#[test]
 fn a_range_with_system_keys_is_split_before_its_rows_join() {
     let mut planner = Planner::new(&[1; 2]);
     assert_eq!(planner.advise(&[(1, 2, 50.0)]), [1]);
