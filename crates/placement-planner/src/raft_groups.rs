@@ -21,8 +21,9 @@ use crate::{fit, large_values};
 base::threshold! {
     /// Whether ranges that transactions use together share a Raft group.
     pub ENABLED: bool = true, Switch "kv.raft_groups.enabled", settable false..=true, pinned false..=true;
-    /// The size above which a Raft group is divided. Its replicas move as a whole.
-    BYTES_MAX: u64 = 4 << 30, Bytes "kv.raft_groups.max_bytes", settable (1 << 20)..=(64 << 30);
+    /// The size above which a Raft group is divided. Its replicas move as a whole. The default holds only in a cluster
+    /// of several nodes.
+    pub BYTES_MAX: u64 = 4 << 30, Bytes "kv.raft_groups.max_bytes", settable (1 << 20)..=(64 << 30);
 }
 
 /// Each join and each leave writes the list of a group's ranges into the log.
@@ -101,11 +102,11 @@ impl Regrouping {
             if !leaves.is_empty() {
                 advice.divisions.extend(leaves);
                 taken.insert(*id);
-            } else if let Some(reason) = excess(range, load_max) {
+            } else if let Some(reason) = excess(range, load_max, bytes_max(view)) {
                 let last = self.halved.get(id).filter(|(at, _)| now - *at < 2 * MEASURED_AFTER);
                 if last.is_none_or(|(at, _)| now - *at >= MEASURED_AFTER) {
                     let is_as_large =
-                        |(_, before): &(Instant, u64)| range.bytes > BYTES_MAX.get().max(before / 4 * 3);
+                        |(_, before): &(Instant, u64)| range.bytes > bytes_max(view).max(before / 4 * 3);
                     advice.halves.push(Half { group: *id, by_value: !last.is_some_and(is_as_large), reason });
                     self.halved.insert(*id, (now, range.bytes));
                 }
@@ -170,12 +171,17 @@ fn leaves(
     guests.into_iter().map(leave).collect()
 }
 
+/// The limit is there for snapshots, and a node that is alone sends none.
+fn bytes_max(view: &View) -> u64 {
+    if view.nodes.len() == 1 { BYTES_MAX.setting_or(u64::MAX) } else { BYTES_MAX.get() }
+}
+
 /// Why a group must be halved. One that only fills its node is left to a trial.
-fn excess(range: &RangeView, load_max: f64) -> Option<&'static str> {
+fn excess(range: &RangeView, load_max: f64, bytes_max: u64) -> Option<&'static str> {
     if load(range) > load_max {
         Some("the group is too busy for one log")
     } else {
-        (range.bytes > BYTES_MAX.get()).then_some("the group is larger than kv.raft_groups.max_bytes")
+        (range.bytes > bytes_max).then_some("the group is larger than kv.raft_groups.max_bytes")
     }
 }
 
@@ -222,7 +228,7 @@ impl<'v> Cluster<'v> {
             && self.first.voters.len() == other.first.voters.len()
             && self.place.zip(other.place).is_none_or(|(own, theirs)| own == theirs)
             && ranges <= RANGES_MAX
-            && bytes <= BYTES_MAX.get() / 4 * 3
+            && bytes <= bytes_max(view) / 4 * 3
             && load <= load_max;
         let (rate, place) = (self.rate + other.rate, self.place.or(other.place));
         fits.then_some(Cluster { first: self.first, ranges, bytes, load, rate, leader, place })
@@ -266,7 +272,7 @@ fn rows_with_values<'v>(view: &'v View, zones: &ZoneMap, taken: &BTreeSet<GroupI
     };
     let gather = view.capacity().gather;
     let both = |left: &Cluster<'v>, right: &Cluster<'v>| {
-        left.with(right, view, gather).filter(|both| both.bytes <= BYTES_MAX.get() / 2)
+        left.with(right, view, gather).filter(|both| both.bytes <= bytes_max(view) / 2)
     };
     let mut clusters = Unions::new();
     for pair @ [_, rows] in large_values::groups_with_rows(view) {

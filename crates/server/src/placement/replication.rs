@@ -3,6 +3,7 @@
 //! [`plan`] decides on the next change and does no I/O; [`run`] carries it out. This works without the planner, which
 //! later moves replicas to better places ([`crate::placement`]).
 
+mod oversize;
 pub(crate) mod plan;
 mod setback;
 
@@ -22,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 use super::overview::Overview;
 use super::range_log::Action;
 use super::residency;
+use oversize::OversizeGroups;
 use plan::{NodeCondition, members, plan};
 use setback::Setback;
 
@@ -68,6 +70,7 @@ pub async fn mind_losses(store: Store, network: Network, stop: CancellationToken
 pub async fn run(store: Store, network: Network, overview: Overview, stop: CancellationToken) {
     let looking = async {
         let mut unfit = BTreeMap::new();
+        let mut oversize = OversizeGroups::default();
         // The nodes as they were when no range had to change.
         let mut settled = None;
         for number in 0..u64::MAX {
@@ -76,11 +79,14 @@ pub async fn run(store: Store, network: Network, overview: Overview, stop: Cance
             let also_idle = number.is_multiple_of((IDLE_EVERY * store.idle_factor()).into());
             let among =
                 if !also_idle && settled == nodes { RangeSelection::Active } else { RangeSelection::All };
-            let passed = pass(&store, &network, &overview, among, &mut unfit).await;
+            let passed = pass(&store, &network, &overview, among, &mut unfit, &mut oversize).await;
             if let Err(error) = &passed {
                 tracing::debug!(%error, "cannot check the replicas of ranges now");
             }
             settled = nodes.filter(|_| matches!(passed, Ok(true)));
+            if settled.is_some() {
+                oversize = OversizeGroups::default();
+            }
         }
     };
     stop.run_until_cancelled(looking).await;
@@ -188,6 +194,7 @@ async fn pass(
     overview: &Overview,
     among: RangeSelection,
     unfit: &mut BTreeMap<NodeId, Setback>,
+    oversize: &mut OversizeGroups,
 ) -> Result<bool, KvError> {
     let mut is_settled = true;
     let (mut nodes, zones) = (look(network, overview, unfit), overview.zones());
@@ -195,6 +202,9 @@ async fn pass(
     for range in store.led_ranges_among(among)? {
         let Some(next) = next_members(store, &range, zones.as_deref(), &nodes) else { continue };
         is_settled = false;
+        if range.is_grouped() && range.replicas.len() == 1 && oversize.waits(range.id, store.size(range.id)?) {
+            continue;
+        }
         let (broken, shown, voters) = (store.lost_log(range.id), Members::of(&range), next.voters.clone());
         let (before, shrinks) = compare_voters(&shown, store.node(), &voters);
         let only_non_voters = voters == before && !next.non_voters.is_empty();

@@ -207,6 +207,19 @@ fn guests_leave_a_group_that_is_too_large_or_idle_or_has_another_zone() {
 }
 
 #[test]
+fn a_group_has_no_limit_of_size_until_a_second_node_comes() {
+    let mut planner = Planner::grouped();
+    let others = planner.view.nodes.split_off(&NodeId(2));
+    planner.view.ranges.values_mut().for_each(|range| range.voters = [NodeId(1)].into());
+    planner.host().bytes = 50 << 30;
+    assert_eq!(planner.advise(&[(2, 5, 50.0)]), [0_u64; 0]);
+    assert_eq!(planner.joins(&[(2, 5, 50.0)]), [[2, 5]]);
+    planner.view.nodes.extend(others);
+    assert_eq!(planner.advise(&[(2, 5, 50.0)]), [2]);
+    assert!(planner.view.joins.is_empty());
+}
+
+#[test]
 fn a_group_that_a_cut_has_left_as_large_loses_whole_guests() {
     for (after, by_value) in [(7 << 30, false), (5 << 30, true)] {
         let mut planner = Planner::grouped();
