@@ -31,6 +31,17 @@ impl RangeStatuses {
     /// # Errors
     /// If they cannot be read here.
     pub async fn all(&self, span: &Span) -> Result<Vec<RangeStatus>, KvError> {
+        let mut all = self.without_loads(span).await?;
+        self.add_loads(&mut all).await;
+        self.add_localities(&mut all);
+        Ok(all)
+    }
+
+    /// [`RangeStatuses::all`] without loads and localities. Its cost follows the ranges in the span.
+    ///
+    /// # Errors
+    /// If they cannot be read here.
+    pub async fn without_loads(&self, span: &Span) -> Result<Vec<RangeStatus>, KvError> {
         let here = self.store.node();
         let mut all = self.local(span).await?;
         // Other nodes know more about ranges that this node does not lead: only a leaseholder knows whether its
@@ -58,8 +69,6 @@ impl RangeStatuses {
             all.sort_by_key(|range| (start(range), std::cmp::Reverse(range.descriptor.generation)));
             all.dedup_by(|later, earlier| earlier.descriptor.supersedes(&later.descriptor));
         }
-        self.add_loads(&mut all).await;
-        self.add_localities(&mut all);
         Ok(all)
     }
 

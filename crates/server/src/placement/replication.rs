@@ -202,7 +202,8 @@ async fn pass(
     for range in store.led_ranges_among(among)? {
         let Some(next) = next_members(store, &range, zones.as_deref(), &nodes) else { continue };
         is_settled = false;
-        if range.is_grouped() && range.replicas.len() == 1 && oversize.waits(range.id, store.size(range.id)?) {
+        if range.is_grouped() && range.replicas.len() == 1 && oversize.waits(range.id, store.size(range.id)?)
+        {
             continue;
         }
         let (broken, shown, voters) = (store.lost_log(range.id), Members::of(&range), next.voters.clone());

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::{GroupId, Key, NodeId, RangeId, Span};
-use proto::{RangeMode, RangeStatus, SpanSet};
+use proto::{RangeDescriptor, RangeMode, RangeStatus, SpanSet};
 use tokio::time::Instant;
 
 use super::replicas::{ATTEMPT_PAUSE, ATTEMPTS};
@@ -16,7 +16,7 @@ use super::{Pace, Repair, RepairCall};
 
 /// [`super::RepairQuestion::CheckRanges`] begins no further check after this time.
 const ANSWER_EVERY: Duration = Duration::from_secs(2);
-/// The ranges are listed again before a check if their list is older.
+/// A range is looked up again before its check if the list of ranges is older.
 const LIST_AGE_MAX: Duration = Duration::from_secs(2);
 
 /// The result for one range. The span of the report is that of the range.
@@ -36,6 +36,8 @@ pub struct CheckProgress {
     /// The ranges from some earlier key on, and when they were listed.
     ranges: Vec<RangeStatus>,
     listed_at: Option<Instant>,
+    /// The positions of each group's ranges in that list.
+    positions: BTreeMap<GroupId, Vec<usize>>,
     /// The results that are not reported yet, by their first key.
     waiting: BTreeMap<Key, CheckedRange>,
     /// The nodes that have failed each attempt at some group. No check is repeated for them until they have answered one.
@@ -46,6 +48,33 @@ impl CheckProgress {
     /// A check of the ranges from this key on.
     pub fn new(from: Key) -> CheckProgress {
         CheckProgress { from, ..CheckProgress::default() }
+    }
+
+    fn set_ranges(&mut self, ranges: Vec<RangeStatus>) {
+        self.positions.clear();
+        for (at, range) in ranges.iter().enumerate() {
+            self.positions.entry(range.descriptor.id).or_default().push(at);
+        }
+        self.ranges = ranges;
+        self.listed_at = Some(Instant::now());
+    }
+
+    /// Renews the listed status of a range. Returns false if the list has no such range at that generation of its group.
+    fn renew(&mut self, status: RangeStatus) -> bool {
+        let new = &status.descriptor;
+        let at = self.ranges.partition_point(|range| range.descriptor.span.start < new.span.start);
+        let is_same = |listed: &&mut RangeStatus| {
+            let old = &listed.descriptor;
+            (old.id, old.generation, &old.span) == (new.id, new.generation, &new.span)
+        };
+        let Some(listed) = self.ranges.get_mut(at).filter(is_same) else { return false };
+        *listed = status;
+        true
+    }
+
+    /// The listed ranges of a group.
+    fn ranges_of(&self, group: GroupId) -> impl Iterator<Item = &RangeDescriptor> {
+        self.positions.get(&group).into_iter().flatten().map(|at| &self.ranges[*at].descriptor)
     }
 
     /// Takes the result for the next key, if there is one.
@@ -74,9 +103,8 @@ impl CheckProgress {
     /// The ids and the unreported keys of the ranges in the group of this one.
     fn group_of(&self, status: &RangeStatus) -> Vec<(RangeId, Span)> {
         let rest = Span::new(self.from.clone(), Key::MAX);
-        let group = (status.descriptor.id, status.descriptor.generation);
-        let all = self.ranges.iter().map(|range| &range.descriptor);
-        all.filter(|range| (range.id, range.generation) == group)
+        self.ranges_of(status.descriptor.id)
+            .filter(|range| range.generation == status.descriptor.generation)
             .filter_map(|range| Some((range.range_id(), range.span.intersect(&rest)?)))
             .collect()
     }
@@ -84,8 +112,8 @@ impl CheckProgress {
     /// The keys that a group has now, if it has changed at most once since it had this generation. Those that it had then
     /// too were its own all the time between. After two changes they may have left and come back.
     fn keys_since(&self, group: GroupId, generation: u64) -> SpanSet {
-        let all = self.ranges.iter().map(|range| &range.descriptor);
-        all.filter(|range| range.id == group && (generation..=generation + 1).contains(&range.generation))
+        self.ranges_of(group)
+            .filter(|range| (generation..=generation + 1).contains(&range.generation))
             .map(|range| range.span.clone())
             .collect()
     }
@@ -144,10 +172,14 @@ impl Repair {
         Ok(reports)
     }
 
+    /// Brings the list up to date for the next key. It lists all ranges again only if the group of that key has changed.
     async fn list_ranges(&self, progress: &mut CheckProgress) -> Result<(), String> {
-        let rest = Span::new(progress.from.clone(), Key::MAX);
-        progress.ranges = self.ranges.all(&rest).await.map_err(|error| error.to_string())?;
-        progress.listed_at = Some(Instant::now());
+        let next = Span::point(progress.from.clone());
+        let found = self.ranges.without_loads(&next).await.map_err(|error| error.to_string())?;
+        if !<[RangeStatus; 1]>::try_from(found).is_ok_and(|[status]| progress.renew(status)) {
+            let rest = Span::new(progress.from.clone(), Key::MAX);
+            progress.set_ranges(self.ranges.without_loads(&rest).await.map_err(|error| error.to_string())?);
+        }
         Ok(())
     }
 
@@ -254,8 +286,6 @@ fn of_single_range(report: &RangeReport, span: Span) -> RangeReport {
 
 #[cfg(test)]
 mod tests {
-    use proto::RangeDescriptor;
-
     use super::*;
 
     fn span(letters: &[u8; 2]) -> Span {
@@ -266,8 +296,7 @@ mod tests {
         RangeReport { range: GroupId(1), span, index: Ok(7), replicas: Vec::new() }
     }
 
-    /// The part of the range `m..s` that a check of its group has covered, which began at generation 3.
-    fn covered(generation: u64, keys: &[u8; 2]) -> Option<Span> {
+    fn status(generation: u64, keys: &[u8; 2]) -> RangeStatus {
         let descriptor = RangeDescriptor {
             id: GroupId(1),
             span: span(keys),
@@ -275,15 +304,20 @@ mod tests {
             generation,
             raft_group: None,
         };
-        let status = RangeStatus {
+        RangeStatus {
             descriptor,
             leaseholder: None,
             mode: RangeMode::Target,
             bytes: 0,
             load: None,
             localities: Vec::new(),
-        };
-        let progress = CheckProgress { ranges: vec![status], ..CheckProgress::default() };
+        }
+    }
+
+    /// The part of the range `m..s` that a check of its group has covered, which began at generation 3.
+    fn covered(generation: u64, keys: &[u8; 2]) -> Option<Span> {
+        let mut progress = CheckProgress::default();
+        progress.set_ranges(vec![status(generation, keys)]);
         let report =
             of_grouped_range(&consistent(span(b"ac")), span(b"ms"), &progress.keys_since(GroupId(1), 3));
         (report.verdict() == Verdict::Consistent).then_some(report.span)
@@ -295,6 +329,16 @@ mod tests {
         assert_eq!(covered(4, b"az"), Some(span(b"ms")));
         assert_eq!(covered(4, b"mp"), Some(span(b"mp")));
         assert_eq!([covered(4, b"ac"), covered(5, b"ms"), covered(2, b"ms")], [None, None, None]);
+    }
+
+    #[test]
+    fn the_list_of_ranges_holds_while_the_next_group_is_unchanged() {
+        let mut progress = CheckProgress::new(span(b"ms").start);
+        assert!(!progress.renew(status(3, b"ms")));
+        progress.set_ranges(vec![status(3, b"ac"), status(3, b"ms")]);
+        assert!(progress.renew(RangeStatus { leaseholder: Some(NodeId(2)), ..status(3, b"ms") }));
+        assert_eq!(progress.next_range().unwrap().leaseholder, Some(NodeId(2)));
+        assert!(!progress.renew(status(4, b"ms")) && !progress.renew(status(3, b"mp")));
     }
 
     #[test]

@@ -20,7 +20,8 @@ impl OversizeGroups {
     /// Whether a group of this size, which should get more replicas, waits to be divided.
     pub(super) fn waits(&mut self, group: GroupId, bytes: u64) -> bool {
         // The planner may know a slightly lower size.
-        bytes > BYTES_MAX.get() / 4 * 5 && self.0.entry(group).or_insert_with(Instant::now).elapsed() < WAIT_MAX
+        bytes > BYTES_MAX.get() / 4 * 5
+            && self.0.entry(group).or_insert_with(Instant::now).elapsed() < WAIT_MAX
     }
 }
 
