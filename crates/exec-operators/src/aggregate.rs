@@ -365,15 +365,17 @@ impl<'p> PushedAggregate<'p> {
         spans.retain(|span| super::shards::is_read(&span.start, cx));
         cx.counters().scanned(self.target, u64::from(!spans.is_empty()), 0);
         let (mut spans, mut window) = (spans.into_iter(), Window::default());
+        let mut is_short = super::scan::is_short(self.bounds, 0);
         while let Some(span) = spans.next() {
-            let options =
-                ScanOptions { program: Some(self.program.clone()), plain: true, ..ScanOptions::default() };
+            let program = Some(self.program.clone());
+            let options = ScanOptions { program, plain: true, is_short, ..ScanOptions::default() };
             if want_spans(&mut window, &span, spans.as_slice(), &options, cx) {
                 cx.tx.read_ahead().await;
             }
             let mut stream = cx.tx.scan(span, options);
             while let Some(page) = cx.tx.next_page(&mut stream).await? {
                 cx.counters().scanned(self.target, 0, stream.last_examined());
+                is_short &= stream.last_examined() <= proto::SHORT_SCAN_KEYS.get();
                 let ScanRows::Program(batch) = page else {
                     return Err(corrupt("a scan with a program returned raw rows"));
                 };

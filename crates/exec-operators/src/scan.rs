@@ -25,7 +25,7 @@ use exec_state::basics::error::{corrupt, not_obtained_in};
 use exec_state::node::hot_rows::{AccessPath, ReadLocking};
 use exec_state::node::pushdown;
 use exec_state::session::counters::ScanTarget;
-use proto::{LockOptions, LockStrength, LockWait, ScanRows};
+use proto::{LockOptions, LockStrength, LockWait, SHORT_SCAN_KEYS, ScanRows};
 use sql::plan::{self, LockWaitPolicy, RowLock};
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
@@ -162,6 +162,14 @@ pub(crate) fn carried(plan: &plan::Scan) -> Option<Arc<[usize]>> {
     (!plan.carried.is_empty()).then(|| Arc::from(plan.carried.as_slice()))
 }
 
+/// Whether the first page of a scan is probably short: it has a small limit, or else the first key columns are given.
+pub(crate) fn is_short(bounds: &[plan::KeyBounds], first_rows: u64) -> bool {
+    match first_rows {
+        0 => bounds.iter().all(|bound| !bound.eq.is_empty() || bound.any.is_some()),
+        rows => rows < SHORT_SCAN_KEYS.get(),
+    }
+}
+
 enum Source {
     /// The remaining primary keys.
     Points(std::vec::IntoIter<Key>),
@@ -207,6 +215,8 @@ pub(super) struct Open {
     watch: Option<Box<Watch>>,
     /// For how many spans it reads ahead.
     window: Window,
+    /// See [`ScanOptions::is_short`]. It ends with the first page that was longer.
+    is_short: bool,
 }
 
 impl Open {
@@ -296,6 +306,7 @@ impl Open {
                 uncounted: 0,
                 watch: None,
                 window: Window::default(),
+                is_short: false,
                 layout,
             });
         }
@@ -323,6 +334,7 @@ impl Open {
         open.target = target;
         open.restart(spans, limit, first_rows);
         open.watch = Watch::begin(plan, open.program.as_mut(), &mut open.first_rows, cx);
+        open.is_short = is_short(&plan.bounds, open.first_rows);
         if let Source::Spans { left, .. } = &open.source
             && open.is_spread
             && (plan.ordered || shards::is_merged(plan))
@@ -366,6 +378,7 @@ impl Open {
             plain: self.lock.is_none(),
             table: fetches.then(|| self.layout.primary.clone()),
             carried: self.carried.clone(),
+            is_short: self.is_short,
             ..ScanOptions::default()
         }
     }
@@ -446,6 +459,7 @@ impl Open {
             uncounted: 0,
             watch: None,
             window: Window::default(),
+            is_short: true,
             layout,
         })
     }
@@ -566,6 +580,7 @@ impl Open {
                     std::mem::take(&mut self.uncounted),
                     current.last_examined(),
                 );
+                self.is_short &= current.last_examined() <= SHORT_SCAN_KEYS.get();
                 let ScanRows::Program(mut batch) = page else {
                     return Err(corrupt("a scan with a program returned raw rows"));
                 };

@@ -43,6 +43,6 @@ pub use roster::{IdleReport, RollCall, RosterCursor, RosterEntry, RosterPage};
 pub use span_set::SpanSet;
 pub use traits::{
     BoxFuture, ClusterView, KvSender, LocalRead, Notification, Partition, Piece, Place, RangeAdmin,
-    RangeEvent, RangeLoad, RangeMode, RangeSender, RangeStatus, RowLockStatus, SessionSignal, SessionStatus,
-    SpanSizes, WouldWait,
+    RangeEvent, RangeLoad, RangeMode, RangeSender, RangeStatus, RowLockStatus, SHORT_SCAN_KEYS,
+    SessionSignal, SessionStatus, SpanSizes, WouldWait,
 };

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::batch::{BatchRequest, BatchResponse};
 use crate::error::KvError;
 use crate::forward::{ForwardOutcome, ForwardedCommit};
-use crate::kv::{LockStrength, ReadOptions, Request, Response};
+use crate::kv::{LockStrength, Request, Response};
 use crate::records::RangeDescriptor;
 
 /// A boxed future.
@@ -28,8 +28,13 @@ impl From<KvError> for WouldWait {
     }
 }
 
-/// The value of one key, read by a plain call.
-pub type LocalRead = Result<Option<bytes::Bytes>, WouldWait>;
+/// The answer to a read by a plain call.
+pub type LocalRead = Result<Response, WouldWait>;
+
+base::threshold! {
+    /// A plain call gives up a scan after this many keys.
+    pub SHORT_SCAN_KEYS: u64 = 128, Count "range.short_scan_keys", drawn 1..=16;
+}
 
 /// The only interface between the SQL layer and the KV layer.
 ///
@@ -43,8 +48,9 @@ pub trait KvSender: Send + Sync + 'static {
     /// Sends a request and waits for the response.
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>>;
 
-    /// Answers a Get of one key by a plain call, if this node leads its range and nothing has to be waited for.
-    fn try_get(&self, _key: &Key, _read: &ReadOptions) -> LocalRead {
+    /// Answers a Get or a short Scan by a plain call, if it lies in one Raft group that this node leads, and nothing has
+    /// to be waited for.
+    fn try_read(&self, _request: &Request) -> LocalRead {
         Err(WouldWait)
     }
 
@@ -140,8 +146,8 @@ pub trait RangeSender: Send + Sync + 'static {
         request: Request,
     ) -> BoxFuture<'_, Result<Response, KvError>>;
 
-    /// [`KvSender::try_get`] at this node's replica of a range.
-    fn try_get_here(&self, _group: GroupId, _key: &Key, _read: &ReadOptions) -> LocalRead {
+    /// [`KvSender::try_read`] at this node's replica of a range.
+    fn try_read_here(&self, _group: GroupId, _request: &Request) -> LocalRead {
         Err(WouldWait)
     }
 

@@ -26,7 +26,7 @@ pub(crate) mod recover;
 pub(crate) mod resolve;
 pub(crate) mod scan;
 pub(crate) mod split;
-pub(crate) mod try_get;
+pub(crate) mod try_read;
 pub(crate) mod update;
 pub(crate) mod validate;
 

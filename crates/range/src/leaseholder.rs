@@ -16,9 +16,7 @@ use base::{GroupId, Key, Span, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::{Mutex, RwLock};
 use proto::wire::replication::HeldLock;
-use proto::{
-    BoxFuture, KvError, LocalRead, Merge, RangeDescriptor, ReadOptions, Request, Response, RowLockStatus,
-};
+use proto::{BoxFuture, KvError, LocalRead, Merge, RangeDescriptor, Request, Response, RowLockStatus};
 use storage::mvcc::{DeadSpans, Decided};
 use storage::{Engine, Reader, Snapshot, Space};
 
@@ -267,12 +265,12 @@ impl Leaseholder {
         }
     }
 
-    /// Answers a Get of one key, if that needs no wait.
+    /// Answers a Get or a short Scan, if that needs no wait.
     ///
     /// # Errors
     /// If the read must go through [`Leaseholder::execute`].
-    pub fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
-        commands::try_get::execute(&self.0, key, read)
+    pub fn try_read(&self, request: &Request) -> LocalRead {
+        commands::try_read::execute(&self.0, request)
     }
 
     /// Ends the incarnation. Waiting and later requests fail with `NotLeader`, and proposed ones with `Unknown`. What

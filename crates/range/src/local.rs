@@ -23,8 +23,8 @@ use proto::wire::Durable as _;
 use proto::wire::replication::Split;
 use proto::{
     BatchRequest, BatchResponse, BoxFuture, KvError, KvSender, LocalRead, MergeRequest, Partition, Piece,
-    RangeAdmin, RangeDescriptor, RangeEvent, RangeMode, RangeStatus, ReadOptions, Request, Response,
-    SpanSizes, SplitRequest,
+    RangeAdmin, RangeDescriptor, RangeEvent, RangeMode, RangeStatus, Request, Response, SpanSizes,
+    SplitRequest,
 };
 use storage::keys::{RangeState, range_state_key};
 use storage::mvcc::Decided;
@@ -274,8 +274,8 @@ impl KvSender for LocalKv {
         })
     }
 
-    fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
-        self.0.slot(key).range.try_get(key, read)
+    fn try_read(&self, request: &Request) -> LocalRead {
+        self.0.slot(request.route_key().ok_or(proto::WouldWait)?).range.try_read(request)
     }
 
     /// Answers only batches that lie in one range.

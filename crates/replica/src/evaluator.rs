@@ -3,13 +3,12 @@
 
 use std::sync::Arc;
 
-use base::{GroupId, Key, NodeId, Span, Timestamp};
+use base::{GroupId, NodeId, Span, Timestamp};
 use hybrid_clock::Clock;
 use proto::replica_leases::{LeaseAnswer, LeaseGrant};
 use proto::wire::replication::HeldLock;
 use proto::{
-    BoxFuture, KvError, LocalRead, Merge, RangeDescriptor, ReadOptions, Request, Response, RowLockStatus,
-    WouldWait,
+    BoxFuture, KvError, LocalRead, Merge, RangeDescriptor, Request, Response, RowLockStatus, WouldWait,
 };
 use range::{
     GarbageStatus, HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Roster, Settings, WaitGraph,
@@ -23,8 +22,8 @@ pub trait Evaluator: Send + Sync + 'static {
     /// Evaluates a request, replicates its effect, and answers.
     fn execute(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>>;
 
-    /// See [`Leaseholder::try_get`].
-    fn try_get(&self, _key: &Key, _read: &ReadOptions) -> LocalRead {
+    /// See [`Leaseholder::try_read`].
+    fn try_read(&self, _request: &Request) -> LocalRead {
         Err(WouldWait)
     }
 
@@ -245,8 +244,8 @@ impl Evaluator for Leaseholder {
         Leaseholder::execute(self, request)
     }
 
-    fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
-        Leaseholder::try_get(self, key, read)
+    fn try_read(&self, request: &Request) -> LocalRead {
+        Leaseholder::try_read(self, request)
     }
 
     fn close(&self) {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use base::{GroupId, Key, NodeId, Span};
 use parking_lot::Mutex;
-use proto::{BoxFuture, KvError, LocalRead, RangeLoad, ReadOptions, Request, Response};
+use proto::{BoxFuture, KvError, LocalRead, RangeLoad, Request, Response};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -246,9 +246,7 @@ impl LoadRecorder {
             cpu.charge(modelled);
             return evaluator.execute(request);
         };
-        // Copies, because a key of a message keeps the whole message in memory.
-        let keys =
-            extent(&request).map(|(first, last)| (Key::from(first.as_bytes()), Key::from(last.as_bytes())));
+        let keys = copied_extent(&request);
         let mut stopwatch = Stopwatch::new(&shared.env, is_small(&request));
         let mut evaluating = stopwatch.time(move || {
             cpu.charge(modelled);
@@ -266,34 +264,21 @@ impl LoadRecorder {
     }
 
     /// [`LoadRecorder::evaluate`] for a plain call. A read that would wait counts only when it comes as a request.
-    pub fn try_get(
-        &self,
-        evaluator: &dyn Evaluator,
-        key: &Key,
-        read: &ReadOptions,
-        shared: &Shared,
-    ) -> LocalRead {
-        let get = || -> LocalRead {
-            let value = evaluator.try_get(key, read)?;
+    pub fn try_read(&self, evaluator: &dyn Evaluator, request: &Request, shared: &Shared) -> LocalRead {
+        let read = || -> LocalRead {
+            let answer = evaluator.try_read(request)?;
             shared.env.cpu().charge(MODELLED_READ);
             self.count(Kind::Read, shared);
-            Ok(value)
+            Ok(answer)
         };
-        let Some(stride) = self.draw() else { return get() };
-        let mut stopwatch = Stopwatch::new(&shared.env, true);
-        let value = stopwatch.time(get)?;
-        let took = stopwatch.took;
-        let last = Key::from(key.as_bytes());
-        let sample = Sample {
-            first: last.clone(),
-            last,
-            is_write: false,
-            gateway: shared.node,
-            took,
-            at: Instant::now(),
-        };
-        self.record(Kind::Read.work(took), stride, Some(sample));
-        Ok(value)
+        let Some(stride) = self.draw() else { return read() };
+        let mut stopwatch = Stopwatch::new(&shared.env, is_small(request));
+        let answer = stopwatch.time(read)?;
+        let (took, gateway, at) = (stopwatch.took, shared.node, Instant::now());
+        let keys = copied_extent(request);
+        let sample = keys.map(|(first, last)| Sample { first, last, is_write: false, gateway, took, at });
+        self.record(Kind::Read.work(took), stride, sample);
+        Ok(answer)
     }
 
     fn count(&self, kind: Kind, shared: &Shared) {
@@ -431,6 +416,11 @@ fn extent(request: &Request) -> Option<(&Key, &Key)> {
         Request::Update(request) => Some((&request.key, &request.key)),
         _ => None,
     }
+}
+
+/// Copies, because a key of a message keeps the whole message in memory.
+fn copied_extent(request: &Request) -> Option<(Key, Key)> {
+    extent(request).map(|(first, last)| (Key::from(first.as_bytes()), Key::from(last.as_bytes())))
 }
 
 /// The most common of some values, and how often it occurs.

@@ -17,12 +17,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
-use base::{GroupId, Key, NodeId, Timestamp};
+use base::{GroupId, NodeId, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::Mutex;
 use proto::wire::Durable;
 use proto::wire::replication::{LogId, TransferState};
-use proto::{KvError, LocalRead, Merge, RangeDescriptor, ReadOptions, Request, Response, WouldWait};
+use proto::{KvError, LocalRead, Merge, RangeDescriptor, Request, Response, WouldWait};
 use storage::keys::{RangeState, range_state_key};
 use storage::{Health, Space};
 use tokio::sync::{Notify, watch};
@@ -536,8 +536,12 @@ impl Replica {
         self.while_quorum(is_read, evaluating).await
     }
 
-    /// [`Replica::send`] for a Get of one key from this node, if none of its steps would wait.
-    pub(crate) fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
+    /// [`Replica::send`] for a Get or a short Scan from this node, if none of its steps would wait.
+    pub(crate) fn try_read(&self, request: &Request) -> LocalRead {
+        // A scan may pass without counting as a request: see `is_passing_scan`.
+        if matches!(request, Request::Scan(_)) && self.is_quiescent() {
+            return Err(WouldWait);
+        }
         // Only `send` ends quiescence, because it must then tell the followers.
         self.quiescence.note_request();
         if self.is_quiescent() || self.lock_gate.is_closed() || self.quorum.is_lost() {
@@ -546,8 +550,8 @@ impl Replica {
         if self.quiescence.end_unused() {
             self.shared.active.lock().insert(self.id);
         }
-        let incarnation = self.leading(!self.waits_for_mark(read.lock.is_some())).ok_or(WouldWait)?;
-        self.load.try_get(&*incarnation.evaluator, key, read, &self.shared)
+        let incarnation = self.leading(!self.waits_for_mark(request.is_locking_read())).ok_or(WouldWait)?;
+        self.load.try_read(&*incarnation.evaluator, request, &self.shared)
     }
 
     /// RC5: a lock is granted only above the low-water mark, as a write is.

@@ -20,13 +20,11 @@ use std::time::Duration;
 use base::env::Env;
 use base::map::HashMap;
 use base::metrics::Registry;
-use base::{GroupId, Key, NodeId, Span, Timestamp};
+use base::{GroupId, NodeId, Span, Timestamp};
 use hybrid_clock::{Clock, ClockId};
 use parking_lot::{Mutex, RwLock};
 use proto::wire::Durable;
-use proto::{
-    KvError, LocalRead, RangeDescriptor, RangeMode, RangeStatus, ReadOptions, Request, Response, WouldWait,
-};
+use proto::{KvError, LocalRead, RangeDescriptor, RangeMode, RangeStatus, Request, Response, WouldWait};
 use storage::keys::{self, RangeState};
 use storage::{CursorOptions, Engine, Engines, HeadCache, Reader, Space, WriteBatch};
 use tokio::sync::watch;
@@ -610,16 +608,16 @@ impl Store {
         }
     }
 
-    /// Answers a Get of one key for this node, if the replica leads and nothing has to be waited for.
+    /// Answers a Get or a short Scan for this node, if the replica leads and nothing has to be waited for.
     ///
     /// # Errors
     /// If the read must go through [`Store::send`].
-    pub fn try_get(&self, group: GroupId, key: &Key, read: &ReadOptions) -> LocalRead {
+    pub fn try_read(&self, group: GroupId, request: &Request) -> LocalRead {
         // A read at a closed timestamp does not involve the leaseholder.
-        if read.stale_ok {
+        if request.closed_read_ts().is_some() {
             return Err(WouldWait);
         }
-        self.0.get(group).ok_or(WouldWait)?.try_get(key, read)
+        self.0.get(group).ok_or(WouldWait)?.try_read(request)
     }
 
     /// The descriptor of a range, as its replica here has applied it; `None` if there is none, or it cannot be read.

@@ -23,8 +23,8 @@ use futures::stream;
 use proto::{
     BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, ForwardOutcome, GcRequest,
     GetRequest, KvError, KvSender, LocalRead, LockRequest, Partition, PassLocksRequest, Piece, Place,
-    RangeDescriptor, RangeSender, ReadOptions, Request, ResolveRequest, Response, ScanRequest, ScanResponse,
-    ScanRows, UnlockNumbersRequest, UnlockRequest, ValidateRequest, WouldWait,
+    RangeDescriptor, RangeSender, Request, ResolveRequest, Response, ScanRequest, ScanResponse, ScanRows,
+    UnlockNumbersRequest, UnlockRequest, ValidateRequest, WouldWait,
 };
 use sql_eval::program::Output;
 
@@ -275,7 +275,7 @@ impl Router {
         let mut bytes: u64 = 0;
         let take = |answer, items: Vec<(usize, Key)>| match answer {
             Response::Get(found) if found.len() == items.len() => {
-                bytes += found.iter().flatten().map(|value| value.len() as u64).sum::<u64>();
+                bytes += value_bytes(&found);
                 if bytes > bytes_max {
                     return Err(KvError::TooLarge { bytes, bytes_max });
                 }
@@ -713,17 +713,25 @@ impl KvSender for Router {
         }
     }
 
-    fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
-        // This visits only the range of the key, and copies no descriptor.
+    fn try_read(&self, request: &Request) -> LocalRead {
+        let first = request.route_key().ok_or(WouldWait)?;
+        // This visits only the range of the first key, and copies no descriptor.
         let led_here = Cell::new(None);
-        self.0.cache.count(key, key, |range, leaseholder| {
-            led_here.set((leaseholder == Some(self.0.here)).then_some(range.id));
+        self.0.cache.count(first, first, |range, leaseholder| {
+            let is_here = leaseholder == Some(self.0.here) && is_read_within(request, range);
+            led_here.set(is_here.then_some(range.id));
             true
         });
-        let range = led_here.get().ok_or(WouldWait)?;
-        let value = self.0.sender.try_get_here(range, key, read)?;
-        ReadSources::note(key, read.read_ts, range, self.0.here);
-        Ok(value)
+        let group = led_here.get().ok_or(WouldWait)?;
+        let answer = self.0.sender.try_read_here(group, request)?;
+        if let Response::Get(values) = &answer
+            && values.len() > 1
+            && value_bytes(values) > self.0.settings.get_bytes_max
+        {
+            return Err(WouldWait);
+        }
+        note_source(request, group, self.0.here);
+        Ok(answer)
     }
 
     fn far_leaseholder(&self, key: &Key) -> Option<NodeId> {
@@ -848,6 +856,19 @@ fn lies_within(request: &Request, range: &RangeDescriptor) -> bool {
         _ => (&[][..], &[][..]),
     };
     writes.iter().all(|write| range.has_key(&write.key)) && reads.iter().all(|span| range.has_span(span))
+}
+
+/// Whether all keys of a Get lie in the Raft group of a range that has the first one, or a Scan lies in that range.
+fn is_read_within(request: &Request, range: &RangeDescriptor) -> bool {
+    match request {
+        Request::Get(get) => get.keys.iter().skip(1).all(|key| range.has_key(key)),
+        Request::Scan(scan) => range.span.contains_span(&scan.span),
+        _ => false,
+    }
+}
+
+fn value_bytes(values: &[Option<Bytes>]) -> u64 {
+    values.iter().flatten().map(|value| value.len() as u64).sum()
 }
 
 /// Whether a scan stopped inside a range. If no limit of the request is reached, the range has limited its answer.

@@ -185,8 +185,8 @@ impl World {
 struct Wire(Arc<World>);
 impl RangeSender for Wire {
     /// The value names the range that was asked.
-    fn try_get_here(&self, group: GroupId, _key: &Key, _read: &ReadOptions) -> LocalRead {
-        Ok(Some(group.0.to_string().into()))
+    fn try_read_here(&self, group: GroupId, _request: &Request) -> LocalRead {
+        Ok(Response::Get(vec![Some(group.0.to_string().into())]))
     }
 
     fn send_to(
@@ -571,13 +571,27 @@ fn replicas_that_have_moved_are_found() {
 fn a_plain_call_goes_only_to_a_range_that_is_led_here() {
     let all = ranges(&[10, 20], 1, 1, &[1, 2]);
     let (router, _) = router(&Arc::new(World::new(all.clone())), all.clone(), 1);
-    assert_eq!(router.try_get(&key(10), &read()), Err(WouldWait));
+    let ask = |request: Request| {
+        router.try_read(&request).map(|answer| match answer {
+            Response::Get(mut values) => values.remove(0),
+            other => panic!("{other:?}"),
+        })
+    };
+    let get = |keys: &[u8]| -> Result<Option<Bytes>, WouldWait> {
+        ask(Request::Get(GetRequest { keys: keys.iter().map(|n| key(*n)).collect(), read: read() }))
+    };
+    assert_eq!(get(&[10]), Err(WouldWait));
     for range in all {
         router.cache().insert(range);
     }
     router.cache().set_leaseholder(GroupId(2), Some(NodeId(1)));
     router.cache().set_leaseholder(GroupId(3), Some(NodeId(2)));
-    assert_eq!(router.try_get(&key(9), &read()), Err(WouldWait));
-    assert_eq!(router.try_get(&key(10), &read()), Ok(Some("2".into())));
-    assert_eq!(router.try_get(&key(20), &read()), Err(WouldWait));
+    assert_eq!(get(&[9]), Err(WouldWait));
+    assert_eq!(get(&[10]), Ok(Some("2".into())));
+    assert_eq!(get(&[20]), Err(WouldWait));
+    assert_eq!(get(&[19, 10]), Ok(Some("2".into())));
+    assert_eq!(get(&[10, 20]), Err(WouldWait));
+    let scan_to = |end| ask(Request::Scan(scan(Span::new(key(10), key(end)), true, 0, 0)));
+    assert_eq!(scan_to(20), Ok(Some("2".into())));
+    assert_eq!(scan_to(21), Err(WouldWait));
 }

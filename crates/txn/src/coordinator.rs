@@ -239,11 +239,10 @@ impl Coordinator {
     }
 
     pub(crate) async fn send(&self, request: Request) -> Result<Response, KvError> {
-        if let Request::Get(get) = &request
-            && let [key] = get.keys.as_slice()
-            && let Ok(value) = self.sender.try_get(key, &get.read)
+        if matches!(request, Request::Get(_))
+            && let Ok(answer) = self.sender.try_read(&request)
         {
-            return Ok(Response::Get(vec![value]));
+            return Ok(answer);
         }
         let answer = self.sender.send(request).await;
         self.follow_answer(&answer).await;

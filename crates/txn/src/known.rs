@@ -230,9 +230,12 @@ impl Transaction {
                 read,
             })
         };
-        let Response::Scan(found) = self.read(lock, false, request).await? else {
-            return Err(unexpected("scan"));
+        let is_plain = page.is_short && page.is_first && lock.is_none();
+        let answer = match is_plain.then(|| self.try_read(&request)).flatten() {
+            Some(answer) => answer,
+            None => self.read(lock, false, request).await?,
         };
+        let Response::Scan(found) = answer else { return Err(unexpected("scan")) };
         if far > 0
             && found.rows.len() <= REMEMBERED_ROWS_MAX.get()
             && page_bytes(&found.rows) <= REMEMBERED_BYTES_MAX.get()

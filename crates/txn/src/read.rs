@@ -532,6 +532,16 @@ impl Transaction {
         }
     }
 
+    /// [`Transaction::read`] without a lock, if a plain call can answer it.
+    pub(crate) fn try_read(&mut self, request: &impl Fn(ReadOptions) -> Request) -> Option<Response> {
+        if self.is_dry_run() {
+            return None;
+        }
+        let snapshot = self.snapshot().ok()?;
+        let answer = self.coordinator.sender.try_read(&request(self.read_options(snapshot))).ok()?;
+        (!self.follow_clock_step()).then_some(answer)
+    }
+
     /// The options of a read without a lock at this snapshot.
     pub(crate) fn read_options(&self, Snapshot { read_ts, limit }: Snapshot) -> ReadOptions {
         let begun = self.is_replaying_shown().then_some(read_ts).or(self.statement_began());

@@ -66,6 +66,8 @@ pub struct ScanOptions {
     pub table: Option<Arc<RowLayout>>,
     /// The ordinals of the columns for which the program gets the references to large values, and not the values.
     pub carried: Option<Arc<[usize]>>,
+    /// The first page probably needs at most [`proto::SHORT_SCAN_KEYS`] keys, so it is tried as a plain call.
+    pub is_short: bool,
 }
 
 /// The request for one page of a scan, without its snapshot.
@@ -82,6 +84,8 @@ pub(crate) struct PageRead {
     pub is_raw: bool,
     /// It is the first page of its scan.
     pub is_first: bool,
+    /// See [`ScanOptions::is_short`].
+    pub is_short: bool,
 }
 
 impl PageRead {
@@ -174,6 +178,7 @@ impl Transaction {
             table: options.table.clone(),
             is_raw,
             is_first: true,
+            is_short: options.is_short,
         }
     }
 

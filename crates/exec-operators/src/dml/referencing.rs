@@ -414,6 +414,7 @@ fn scan_options(layout: &TableLayout, program: &Arc<Program>, max: usize, cx: &C
         own_writes: OwnWrites::All,
         // A check mostly finds no row. Under READ COMMITTED an action locks its rows, and reads them only then.
         table: (max == usize::MAX && !cx.tx.txn().rules().checks_latest).then(|| layout.primary.clone()),
+        is_short: true,
         ..ScanOptions::default()
     }
 }

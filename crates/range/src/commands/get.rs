@@ -22,7 +22,7 @@ base::threshold! {
 pub(crate) async fn execute(core: &Core, request: GetRequest) -> Result<Response, KvError> {
     let GetRequest { keys, read } = request;
     if let [key] = keys.as_slice()
-        && let Ok(value) = super::try_get::execute(core, key, &read)
+        && let Ok(value) = super::try_read::one_key(core, key, &read)
     {
         return Ok(Response::Get(vec![value]));
     }

@@ -77,6 +77,24 @@ pub(crate) async fn answer(
     }
 }
 
+/// The answer to a scan without a lock, if it is complete after [`proto::SHORT_SCAN_KEYS`] keys.
+pub(crate) fn short_answer(
+    source: &Source,
+    request: &ScanRequest,
+    at: ReadAt,
+    settings: &Settings,
+    group: GroupId,
+) -> Result<Option<ScanResponse>, KvError> {
+    // EXPLAIN ANALYZE would count the dead entries twice if the scan is repeated.
+    if DeadEntries::current().is_some() {
+        return Ok(None);
+    }
+    let mut pass = Pass::new(source, request, &request.span, at, settings, group)?;
+    pass.rows_per_turn = pass.rows_per_turn.min(proto::SHORT_SCAN_KEYS.get());
+    let Progress::Done(resume) = pass.turn(settings)? else { return Ok(None) };
+    Ok(Some(ScanResponse { rows: pass.sink.finish()?, resume, examined: pass.examined }))
+}
+
 async fn read_once(
     engine: &dyn Engine,
     source: Source,

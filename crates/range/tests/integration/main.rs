@@ -14,4 +14,4 @@ mod planted_bugs;
 mod pushdown;
 mod serializable;
 mod split;
-mod try_get;
+mod try_read;

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use base::{GroupId, Key, NodeId, Span, Timestamp, trace};
+use base::{GroupId, NodeId, Span, Timestamp, trace};
 use proto::{
-    BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, LocalRead, RangeSender, ReadOptions,
-    Request, Response, WouldWait,
+    BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, LocalRead, RangeSender, Request,
+    Response, WouldWait,
 };
 use replica::{Closed, Message, NodeHeartbeat, NodeHeartbeatReply, Reply, Store, Transport, TransportError};
 use rpc::CallError;
@@ -82,12 +82,12 @@ impl RangeSender for RangeTransport {
         }
     }
 
-    fn try_get_here(&self, group: GroupId, key: &Key, read: &ReadOptions) -> LocalRead {
+    fn try_read_here(&self, group: GroupId, request: &Request) -> LocalRead {
         // A trace gets its spans from the request.
         if trace::current().is_some() {
             return Err(WouldWait);
         }
-        self.store.try_get(group, key, read)
+        self.store.try_read(group, request)
     }
 
     fn send_batches(
