@@ -13,7 +13,7 @@ use std::thread::LocalKey;
 pub const VARIABLE: &str = "HOLDFAST_TEST_PLANT";
 
 /// One bit for each planted bug of a crate. The value belongs to a thread.
-pub type Switches = LocalKey<Cell<u64>>;
+pub type Switches = LocalKey<Cell<u128>>;
 
 std::thread_local! {
     /// The number of live [`Planted`] values of this thread.
@@ -29,12 +29,12 @@ pub(crate) fn is_any_in_thread() -> bool {
 #[must_use]
 pub struct Planted {
     switches: &'static Switches,
-    bit: u64,
+    bit: u128,
 }
 
 impl Planted {
     /// Switches a bug on. Called by [`planted_bugs!`](crate::planted_bugs).
-    pub fn new(switches: &'static Switches, bit: u64) -> Planted {
+    pub fn new(switches: &'static Switches, bit: u128) -> Planted {
         switches.set(switches.get() | bit);
         PLANTED.set(PLANTED.get() + 1);
         Planted { switches, bit }
@@ -56,9 +56,9 @@ inventory::collect!(BugNames);
 
 impl BugNames {
     /// The switches with which each thread starts.
-    pub fn initial_switches(&self) -> u64 {
+    pub fn initial_switches(&self) -> u128 {
         let bit = |name: &String| self.0.iter().position(|known| *known == name.as_str());
-        from_environment().iter().filter_map(bit).fold(0, |switches, bit| switches | (1u64 << bit))
+        from_environment().iter().filter_map(bit).fold(0, |switches, bit| switches | (1u128 << bit))
     }
 }
 
@@ -89,7 +89,7 @@ macro_rules! planted_bugs {
 
         #[cfg(debug_assertions)]
         ::std::thread_local! {
-            static SWITCHES: ::std::cell::Cell<u64> = ::std::cell::Cell::new(BUG_NAMES.initial_switches());
+            static SWITCHES: ::std::cell::Cell<u128> = ::std::cell::Cell::new(BUG_NAMES.initial_switches());
         }
 
         /// Switches a bug on in this thread, until the result is dropped.
