@@ -16,6 +16,7 @@
 //!
 //! Numbers such as T6 refer to the invariants in docs/internals/transactions.md.
 
+mod applied_state;
 mod chain;
 mod changed_keys;
 mod closed_ts;
@@ -47,6 +48,7 @@ mod ts_cache;
 mod wait_graph;
 mod watches;
 
+pub use applied_state::AppliedState;
 pub use changed_keys::Exports;
 pub use closed_ts::read_closed;
 pub use commands::scan::parallel::ScanHelpers;

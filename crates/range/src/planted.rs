@@ -83,6 +83,8 @@ base::planted_bugs! {
     ReplicaLeaseNeverEnds,
     /// MR8: a leadership transfer does not take back the replica leases.
     TransferKeepsReplicaLeases,
+    /// FR4: a replica keeps its descriptor and its GC threshold in memory after the log has changed them.
+    AppliedStateOutlivesChange,
     /// A3: a command keeps its permit until it is applied.
     PermitHeldWhileWaiting,
     /// A7: writes are not noted in watches.

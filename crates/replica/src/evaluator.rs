@@ -11,7 +11,8 @@ use proto::{
     BoxFuture, KvError, LocalRead, Merge, RangeDescriptor, Request, Response, RowLockStatus, WouldWait,
 };
 use range::{
-    GarbageStatus, HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Roster, Settings, WaitGraph,
+    AppliedState, GarbageStatus, HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Roster, Settings,
+    WaitGraph,
 };
 use storage::Engine;
 use storage::mvcc::Decided;
@@ -122,18 +123,16 @@ pub trait Evaluators: Send + Sync + 'static {
     /// Answers a read at a closed timestamp. The replica need not lead.
     fn read_closed<'a>(
         &'a self,
-        group: GroupId,
-        _data: &'a dyn Engine,
+        state: &'a AppliedState,
         _request: Request,
     ) -> BoxFuture<'a, Result<Response, KvError>> {
-        Box::pin(async move { Err(KvError::NotLeader { range: group, hint: None }) })
+        Box::pin(async move { Err(KvError::NotLeader { range: state.group, hint: None }) })
     }
 
     /// See [`range::read_leased`].
     fn read_leased<'a>(
         &'a self,
-        _group: GroupId,
-        _data: &'a dyn Engine,
+        _state: &'a AppliedState,
         _request: Request,
     ) -> BoxFuture<'a, Option<Result<Response, KvError>>> {
         Box::pin(async { None })
@@ -206,20 +205,18 @@ impl Evaluators for Ranges {
 
     fn read_closed<'a>(
         &'a self,
-        group: GroupId,
-        data: &'a dyn Engine,
+        state: &'a AppliedState,
         request: Request,
     ) -> BoxFuture<'a, Result<Response, KvError>> {
-        Box::pin(range::read_closed(group, data, &self.settings, &self.decided, request))
+        Box::pin(range::read_closed(state, &self.settings, &self.decided, request))
     }
 
     fn read_leased<'a>(
         &'a self,
-        group: GroupId,
-        data: &'a dyn Engine,
+        state: &'a AppliedState,
         request: Request,
     ) -> BoxFuture<'a, Option<Result<Response, KvError>>> {
-        Box::pin(range::read_leased(group, data, &self.settings, &self.decided, request))
+        Box::pin(range::read_leased(state, &self.settings, &self.decided, request))
     }
 
     fn grants_due(&self) -> Arc<Notify> {

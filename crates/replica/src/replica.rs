@@ -83,6 +83,8 @@ pub(crate) struct Replica {
     truncate_at: Mutex<u64>,
     /// The last applied entry.
     applied: watch::Receiver<Option<LogId>>,
+    /// The applied data, for reads without a leaseholder.
+    applied_state: Arc<range::AppliedState>,
     /// Whether the group is idle. While this replica leads.
     quiescence: Quiescence,
     scan_position: quiet_scans::ScanPosition,
@@ -219,6 +221,7 @@ impl Replica {
             transferred_term: AtomicU64::new(0),
             truncate_at: Mutex::new(shared.config.log_bytes_max),
             applied: changes.applied.clone(),
+            applied_state: changes.state.clone(),
             last_write: changes.last_write.clone(),
             quiescence,
             scan_position: quiet_scans::ScanPosition::default(),
@@ -482,6 +485,8 @@ impl Replica {
 
     /// Stops serving. Requests fail with `why`.
     pub(crate) fn close(&self, why: &str) {
+        // FR4: its data may be deleted from now on, or go to another replica.
+        self.applied_state.begin_change();
         let before = self.change_status(Status::is_open, Status::Closed(why.to_owned()));
         if let Some(roster) = self.shared.evaluators.roster().filter(|_| before.is_some()) {
             roster.set_term(self.id, None);

@@ -6,27 +6,28 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use base::{GroupId, Span, Timestamp};
+use base::{Span, Timestamp};
 use proto::{GuardKind, KvError, Request, Response, ValidateRequest};
+use storage::Reader;
 use storage::mvcc::{Decided, ValidationConflict};
-use storage::{Engine, Reader};
 
-use crate::closed_ts::{AppliedState, read_closed};
+use crate::applied_state::{AppliedState, Bounds};
+use crate::closed_ts::read_closed;
 use crate::settings::Settings;
 
 type Answer = Result<Response, KvError>;
 
 /// Answers a request that is [`super::ReadState::Ready`]. `None`: the leaseholder must answer it.
 pub async fn read_leased(
-    group: GroupId,
-    data: &dyn Engine,
+    state: &AppliedState,
     settings: &Settings,
     decided: &Arc<Decided>,
     mut request: Request,
 ) -> Option<Answer> {
     if let Request::Validate(reads) = &request {
-        let AppliedState { served_span, thresholds, reader } =
-            AppliedState::load(group, data, decided).ok()?;
+        let (bounds, snapshot) = state.snapshot().ok()?;
+        let Bounds { served_span, thresholds } = &*bounds;
+        let reader = Reader::new(snapshot).with_decided(decided.clone());
         if !served_span.covers([], &reads.spans) || thresholds.check_gc(Span::all, reads.read_ts).is_err() {
             return None;
         }
@@ -34,7 +35,7 @@ pub async fn read_leased(
     }
     // Only the clock of the leaseholder can show that a version is newer than the reader.
     let can_move = request.begun_mut().is_none_or(|begun| begun.is_none());
-    match read_closed(group, data, settings, decided, request).await {
+    match read_closed(state, settings, decided, request).await {
         answer @ (Ok(_) | Err(KvError::Eval(_) | KvError::TooLarge { .. })) => Some(answer),
         answer @ Err(KvError::Uncertain { .. }) => can_move.then_some(answer),
         Err(_) => None,

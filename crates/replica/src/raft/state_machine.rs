@@ -20,7 +20,7 @@ use openraft::type_config::alias::SnapshotOf;
 use proto::wire::Durable;
 use proto::wire::replication::{Applied, ChainHead, LogId, Membership, Proposal, Split, TransferState};
 use proto::{Load, Merge, RangeDescriptor, ReplicaDescriptor};
-use range::put_split;
+use range::{AppliedState, put_split};
 use storage::keys::{self, RangeState};
 use storage::{Engine, Error, Op, Space, WriteBatch};
 use tokio::sync::{Notify, watch};
@@ -58,6 +58,8 @@ pub(crate) struct Changes {
     pub(crate) last_write: LastWrite,
     /// The last applied entry.
     pub(crate) applied: watch::Receiver<Option<LogId>>,
+    /// The applied data.
+    pub(crate) state: Arc<AppliedState>,
     /// The range's descriptor, after a change of its replicas.
     pub(crate) replicas: watch::Receiver<Option<RangeDescriptor>>,
     /// T7: the handoff state that the previous leader has logged, and the term of the next leader, for whom it is
@@ -111,6 +113,9 @@ pub(crate) struct StateMachine {
     applied: Applied,
     /// The descriptor after the current batch. `None` in a replica that waits for its first snapshot.
     descriptor: Option<RangeDescriptor>,
+    state: Arc<AppliedState>,
+    /// FR4: whether the current batch writes the descriptor or the GC threshold.
+    changes_state: bool,
     applied_tx: watch::Sender<Option<LogId>>,
     last_write: LastWrite,
     replicas_tx: watch::Sender<Option<RangeDescriptor>>,
@@ -166,6 +171,7 @@ impl StateMachine {
         let (handoffs_tx, handoffs) = watch::channel(None);
         let Listeners { log_grown, pending_splits, neighbours, check_snapshots } = listeners;
         let last_write = LastWrite::default();
+        let state = Arc::new(AppliedState::new(group, data.clone()));
         let machine = StateMachine {
             group,
             env,
@@ -173,6 +179,8 @@ impl StateMachine {
             log,
             applied,
             descriptor,
+            state: state.clone(),
+            changes_state: false,
             applied_tx,
             last_write: last_write.clone(),
             replicas_tx,
@@ -190,7 +198,7 @@ impl StateMachine {
             metrics,
             bugs,
         };
-        Ok((machine, Changes { last_write, applied: applied_rx, replicas, handoffs }))
+        Ok((machine, Changes { last_write, applied: applied_rx, state, replicas, handoffs }))
     }
 
     fn corrupt(&self, what: impl std::fmt::Display) -> io::Error {
@@ -242,6 +250,7 @@ impl StateMachine {
         }
         descriptor.replicas = replicas;
         descriptor.generation += 1;
+        self.changes_state = true;
         let key = keys::range_state_key(self.group, RangeState::Descriptor);
         batch.put(Space::Local, &key, &descriptor.encode());
         self.replicas_tx.send_replace(Some(descriptor.clone()));
@@ -269,9 +278,18 @@ impl StateMachine {
                     self.last_write.clear();
                 }
                 let writes = self.writes_of(command)?;
-                if let Some(space) = writes.iter().map(op_space).find(|space| *space == Space::Log) {
-                    return Err(self.corrupt(format!("a command writes to the space {}", space.name())));
+                for op in writes.iter() {
+                    match op_space(op) {
+                        space @ Space::Log => {
+                            return Err(
+                                self.corrupt(format!("a command writes to the space {}", space.name()))
+                            );
+                        }
+                        Space::Local => self.changes_state |= self.state.is_changed_by(op),
+                        _ => {}
+                    }
                 }
+                self.changes_state |= command.split.is_some() || command.merge.is_some();
                 batch.append(&writes);
                 if let Some(split) = &command.split {
                     self.split(split, batch)?;
@@ -338,9 +356,13 @@ impl StateMachine {
 
     /// Writes the batch and the applied state. A committed entry must be applied: it may use the reserve of a full
     /// disk, and waits for free space if the reserve is used up too.
-    async fn write(&self, batch: &mut WriteBatch) -> io::Result<()> {
+    async fn write(&mut self, batch: &mut WriteBatch) -> io::Result<()> {
         let key = keys::range_state_key(self.group, RangeState::Applied);
         batch.put(Space::Local, &key, &self.applied.encode());
+        let changes_state = std::mem::take(&mut self.changes_state);
+        if changes_state {
+            self.state.begin_change();
+        }
         let mut waiting = None;
         let mut written = self.try_to_write(batch).await;
         while self.log.waiting_for_room().must_wait(&written, &mut waiting) {
@@ -348,6 +370,9 @@ impl StateMachine {
             written = self.try_to_write(batch).await;
         }
         written.map_err(failed)?;
+        if changes_state {
+            self.state.end_change();
+        }
         batch.clear();
         if let Some(last) = self.applied.last {
             self.log.applied(last.index);
@@ -521,6 +546,7 @@ impl RaftStateMachine<Types> for StateMachine {
         }
         self.neighbours.expect_guests(&staged.descriptor);
         self.last_write.clear();
+        self.state.begin_change();
         let (data, group, old) = (self.data.clone(), self.group, self.descriptor.take());
         let install = || {
             let (data, old, staged) = (data.clone(), old.clone(), staged.clone());
@@ -533,6 +559,7 @@ impl RaftStateMachine<Types> for StateMachine {
             installed = install().await;
         }
         let lost_keys = installed.map_err(failed)?;
+        self.state.end_change();
         base::sometimes!("a snapshot was installed");
         self.metrics.snapshots_installed.inc();
         if lost_keys {

@@ -100,7 +100,6 @@ impl Replica {
     pub(super) async fn answer_closed(&self, request: Request) -> Result<Response, KvError> {
         base::sometimes!("a closed timestamp was read");
         self.shared.metrics.closed_reads.inc();
-        let data = self.shared.engines.data.clone();
-        self.shared.evaluators.read_closed(self.id, &*data, request).await
+        self.shared.evaluators.read_closed(&self.applied_state, request).await
     }
 }

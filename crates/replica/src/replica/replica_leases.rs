@@ -77,8 +77,7 @@ impl Replica {
         let read = self.with_holding(|holding, applied, now| holding.note(request, applied, now))??;
         let wait_max = self.shared.env.topology().farthest() * 2 + WAIT_MARGIN;
         tokio::time::timeout(wait_max, self.wait_until_ready(&read)).await.ok()??;
-        let data = self.shared.engines.data.clone();
-        let answer = self.shared.evaluators.read_leased(self.id, &*data, request.clone()).await?;
+        let answer = self.shared.evaluators.read_leased(&self.applied_state, request.clone()).await?;
         // The engine may have another replica of the range by now.
         if !self.status.borrow().is_open() {
             return None;
