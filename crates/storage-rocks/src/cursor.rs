@@ -8,24 +8,46 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, SnapshotWithThreadMode};
+use rocksdb::{DB, ReadOptions, SnapshotWithThreadMode};
 use storage::{Cursor, CursorOptions, Result, Snapshot, Space};
 
 use crate::disk_reads;
 use crate::engine::Shared;
+use crate::iterator::RawIterator;
 
-/// A snapshot keeps this many point cursors of each space for its next readers.
+/// A snapshot keeps this many iterators of each [`Kind`] for its next readers.
 const IDLE_MAX: usize = 16;
 
-type RawIterator = DBRawIteratorWithThreadMode<'static, DB>;
+/// The cursors that can take over each other's iterators.
+#[derive(Clone, Copy)]
+enum Kind {
+    /// A point cursor in [`Space::Mvcc`], without bounds.
+    Point,
+    /// The same in [`Space::Past`].
+    PastPoint,
+    /// A cursor in [`Space::Mvcc`] with both bounds, which uses the cache.
+    Span,
+}
+
+impl Kind {
+    fn of(space: Space, options: &CursorOptions) -> Option<Kind> {
+        let is_bounded = !options.lower.is_empty() && !options.upper.is_empty();
+        match space {
+            Space::Mvcc if *options == CursorOptions::point() => Some(Kind::Point),
+            Space::Past if *options == CursorOptions::point() => Some(Kind::PastPoint),
+            Space::Mvcc if is_bounded && !options.point && !options.bypass_cache => Some(Kind::Span),
+            _ => None,
+        }
+    }
+}
 
 /// The state of an instance at one moment. All clones are the same snapshot.
 #[derive(Clone)]
 pub(crate) struct RocksSnapshot(Arc<Inner>);
 
 struct Inner {
-    /// The iterators of point cursors that were dropped, by space. They borrow `snapshot`, and are dropped before it.
-    idle: Mutex<[Vec<RawIterator>; Space::ALL.len()]>,
+    /// The iterators of cursors that were dropped, by [`Kind`]. They borrow `snapshot`, and are dropped before it.
+    idle: Mutex<[Vec<RawIterator>; 3]>,
     /// Borrows `shared.db`. It is dropped explicitly, before `shared`.
     snapshot: ManuallyDrop<SnapshotWithThreadMode<'static, DB>>,
     shared: Arc<Shared>,
@@ -43,14 +65,9 @@ impl RocksSnapshot {
         }))
     }
 
-    fn cursor_on(
-        &self,
-        iterator: RawIterator,
-        reusable_in: Option<Space>,
-        is_watched: bool,
-    ) -> Box<dyn Cursor> {
+    fn cursor_on(&self, iterator: RawIterator, kind: Option<Kind>, is_watched: bool) -> Box<dyn Cursor> {
         let iterator = ManuallyDrop::new(iterator);
-        Box::new(RocksCursor { entry: None, iterator, reusable_in, is_watched, snapshot: self.clone() })
+        Box::new(RocksCursor { entry: None, iterator, kind, is_watched, snapshot: self.clone() })
     }
 }
 
@@ -73,11 +90,12 @@ impl Snapshot for RocksSnapshot {
     fn cursor(&self, space: Space, options: CursorOptions) -> Result<Box<dyn Cursor>> {
         crate::engine::stop_counting();
         let has_versions = matches!(space, Space::Mvcc | Space::Past);
-        let reusable_in = (has_versions && options == CursorOptions::point()).then_some(space);
-        if reusable_in.is_some()
-            && let Some(iterator) = self.0.idle.lock()[space as usize].pop()
-        {
-            return Ok(self.cursor_on(iterator, reusable_in, true));
+        let kind = Kind::of(space, &options);
+        if let Some(mut iterator) = kind.and_then(|kind| self.0.idle.lock()[kind as usize].pop()) {
+            if !options.point {
+                iterator.set_bounds(options.lower, options.upper);
+            }
+            return Ok(self.cursor_on(iterator, kind, true));
         }
         let mut read = ReadOptions::default();
         if options.point {
@@ -95,12 +113,12 @@ impl Snapshot for RocksSnapshot {
             read.fill_cache(false);
         }
         let inner = &*self.0;
-        let iterator = inner.snapshot.raw_iterator_cf_opt(inner.shared.column_family(space)?, read);
-        // SAFETY: the iterator borrows the snapshot and the DB. `RocksCursor` holds both by an `Arc` until after the
-        // iterator is dropped, or moved to `Inner::idle`.
-        let iterator =
-            unsafe { std::mem::transmute::<DBRawIteratorWithThreadMode<'_, DB>, RawIterator>(iterator) };
-        Ok(self.cursor_on(iterator, reusable_in, has_versions && !options.bypass_cache))
+        read.set_snapshot(&*inner.snapshot);
+        let family = inner.shared.column_family(space)?;
+        // SAFETY: `RocksCursor` holds the snapshot and the DB by an `Arc` until after the iterator is dropped, or moved
+        // to `Inner::idle`.
+        let iterator = unsafe { RawIterator::new(&inner.shared.db, family, read) };
+        Ok(self.cursor_on(iterator, kind, has_versions && !options.bypass_cache))
     }
 }
 
@@ -110,8 +128,8 @@ struct RocksCursor {
     entry: Option<(&'static [u8], &'static [u8])>,
     /// Borrows `snapshot`. It is dropped explicitly, before `snapshot`.
     iterator: ManuallyDrop<RawIterator>,
-    /// Its space, if it is a point cursor without bounds, and has had no error.
-    reusable_in: Option<Space>,
+    /// `None` also after an error.
+    kind: Option<Kind>,
     /// See [`disk_reads::watch_block_reads`].
     is_watched: bool,
     snapshot: RocksSnapshot,
@@ -122,8 +140,8 @@ impl Drop for RocksCursor {
         self.entry = None;
         // SAFETY: it is taken once, here, while `snapshot` is alive.
         let iterator = unsafe { ManuallyDrop::take(&mut self.iterator) };
-        if let Some(space) = self.reusable_in {
-            let idle = &mut self.snapshot.0.idle.lock()[space as usize];
+        if let Some(kind) = self.kind {
+            let idle = &mut self.snapshot.0.idle.lock()[kind as usize];
             if idle.len() < IDLE_MAX {
                 idle.push(iterator);
             }
@@ -164,8 +182,8 @@ impl RocksCursor {
     /// Without an entry, the iterator is at the end of the data or has failed.
     #[inline(never)]
     fn check_status(&mut self) -> Result<()> {
-        if let Err(error) = self.iterator.status() {
-            self.reusable_in = None;
+        if let Some(error) = self.iterator.error() {
+            self.kind = None;
             return Err(self.snapshot.0.shared.error(&error));
         }
         Ok(())

@@ -91,7 +91,7 @@ impl Shared {
     }
 
     /// Converts an error, and remembers it if a file is damaged or cannot be read.
-    pub fn error(&self, e: &rocksdb::Error) -> Error {
+    pub fn error(&self, e: &dyn AsRef<str>) -> Error {
         let error = engine_error(e);
         if let Error::Corrupt(why) = &error {
             self.damage.get_or_init(|| why.clone());

@@ -128,16 +128,18 @@ const FINAL: [(&str, &str); 3] = [
     ),
 ];
 
-/// An error of a running engine.
-pub(crate) fn engine_error(e: &rocksdb::Error) -> Error {
+/// An error of a running engine, or its text.
+pub(crate) fn engine_error(e: &dyn AsRef<str>) -> Error {
     let text = one_line(e.as_ref());
     if let Some((_, advice)) = FINAL.iter().find(|(cause, _)| text.contains(cause)) {
         return Error::Io(format!("{advice} ({text})"));
     }
-    match e.kind() {
-        _ if text.contains(NO_SPACE) => Error::DiskFull,
-        rocksdb::ErrorKind::Corruption => Error::Corrupt(text),
-        _ => Error::Io(text),
+    if text.contains(NO_SPACE) {
+        Error::DiskFull
+    } else if text.starts_with("Corruption:") {
+        Error::Corrupt(text)
+    } else {
+        Error::Io(text)
     }
 }
 

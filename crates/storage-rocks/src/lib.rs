@@ -26,6 +26,7 @@ mod disk_space;
 mod encryption;
 mod engine;
 mod error;
+mod iterator;
 mod log_tail;
 mod newest;
 mod open;

@@ -1,6 +1,6 @@
 //! [`Newest`]: all readers between two writes share one snapshot, and so its idle cursors.
 //!
-//! So a point read mostly needs neither a new snapshot nor a new cursor.
+//! So a short read mostly needs neither a new snapshot nor a new cursor.
 
 use std::sync::Arc;
 

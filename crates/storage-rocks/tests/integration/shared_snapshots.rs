@@ -1,4 +1,4 @@
-//! Readers between two writes share a snapshot and its point cursors.
+//! Readers between two writes share a snapshot and its cursors.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -62,4 +62,60 @@ fn a_snapshot_has_each_write_that_has_returned() {
             written.store(number, Ordering::SeqCst);
         }
     });
+}
+
+#[test]
+fn a_cursor_keeps_to_its_own_bounds_after_one_with_others() {
+    const KEYS: u16 = 400;
+    let dir = TempDir::new().unwrap();
+    let engine = open(dir.path(), &Options::default()).unwrap().data;
+    let key = |number: u16| intent_key(&number.to_be_bytes());
+    // Several blocks in the last level, a range deletion above them, and newer entries.
+    let is_deleted = |number: u16| (100..150).contains(&number) && number != 120;
+    let mut batch = WriteBatch::new();
+    for number in 0..KEYS {
+        batch.put(Space::Mvcc, &key(number), &[7; 200]);
+    }
+    engine.write(&batch).unwrap();
+    engine.sync().unwrap();
+    engine.compact(Space::Mvcc).unwrap();
+    let mut batch = WriteBatch::new();
+    batch.delete_range(Space::Mvcc, &key(100), &key(150));
+    batch.put(Space::Mvcc, &key(120), b"newer");
+    engine.write(&batch).unwrap();
+
+    let snapshot = engine.snapshot().unwrap();
+    for round in 0..2000_u32 {
+        // Mostly near the last bounds, so that the iterator stays on its block.
+        let start = ((round / 16 * 37 + round * 7 % 5) % u32::from(KEYS)) as u16;
+        let end = start + [200, 3, 9, 1, 60][round as usize % 5];
+        let expected: Vec<_> =
+            (start..end.min(KEYS)).filter(|number| !is_deleted(*number)).map(key).collect();
+        let mut cursor = snapshot.cursor(Space::Mvcc, CursorOptions::within(key(start), key(end))).unwrap();
+        assert!(!cursor.valid());
+        let mut found = Vec::new();
+        match round % 3 {
+            0 => {
+                let mut more = cursor.seek_to_first().unwrap();
+                while more {
+                    found.push(cursor.key().to_vec());
+                    more = cursor.next().unwrap();
+                }
+                assert_eq!(found, expected);
+            }
+            1 => {
+                let mut more = cursor.seek_to_last().unwrap();
+                while more {
+                    found.insert(0, cursor.key().to_vec());
+                    more = cursor.prev().unwrap();
+                }
+                assert_eq!(found, expected);
+            }
+            _ if cursor.seek_to_last().unwrap() => {
+                assert_eq!(Some(cursor.key()), expected.last().map(Vec::as_slice));
+                assert!(!cursor.next().unwrap(), "round {round}");
+            }
+            _ => assert!(expected.is_empty()),
+        }
+    }
 }
