@@ -224,7 +224,8 @@ def test_explain_shows_the_counts(near, far):
     outer, inner = best["Plan"], best["Plan"]["Plans"][0]
     assert [(node["Rows Read"], node["Round Trips"]) for node in (outer, inner)] == [(20, 1), (40, 1)]
     lines = plan(near, "COSTS OFF", "SELECT * FROM author WHERE id = 7")
-    assert [line.strip() for line in lines[-4:-1]] == ["Rows Read: 1", "Total Rows Read: 1", "Total Round Trips: 0"]
+    assert [line.strip() for line in lines[-5:-1]] == ["Rows Read: 1", "Total Rows Read: 1", "Total Local Reads: 1", "Total Round Trips: 0"]
+    assert best["Total Remote Reads"] > 0 and "Total Local Reads" not in best
     assert not any("Read" in line or "Trips" in line for line in plan(far, "SUMMARY OFF", query))
     # Below a LIMIT the subquery runs for the first rows only.
     limited = "SELECT a.id FROM author a WHERE cardinality(ARRAY(SELECT n FROM review WHERE book = a.id)) > 1 LIMIT 1"

@@ -21,11 +21,24 @@ pub struct ReadSources {
     prefix: Option<u8>,
     read_ts: Timestamp,
     replicas: Vec<(GroupId, NodeId)>,
+    /// The node of the statement, once [`ReadSources::begin_count`] was called.
+    here: Option<NodeId>,
+    answers: AnswerCounts,
+}
+
+/// How many reads were answered, by where the replica is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct AnswerCounts {
+    /// By replicas on the node of the statement.
+    pub local: u64,
+    /// By replicas on other nodes.
+    pub remote: u64,
 }
 
 impl ReadSources {
     const fn new() -> ReadSources {
-        ReadSources { prefix: None, read_ts: Timestamp::ZERO, replicas: Vec::new() }
+        let answers = AnswerCounts { local: 0, remote: 0 };
+        ReadSources { prefix: None, read_ts: Timestamp::ZERO, replicas: Vec::new(), here: None, answers }
     }
 
     /// Forgets earlier answers, and notes those that a future gets for keys from this first byte on. Reads of the tasks
@@ -33,6 +46,7 @@ impl ReadSources {
     pub fn collect<F: Future + Unpin>(&mut self, prefix: u8, future: F) -> Collecting<'_, F> {
         (self.prefix, self.read_ts) = (Some(prefix), Timestamp::ZERO);
         self.replicas.clear();
+        self.here = None;
         Collecting { sources: self, future }
     }
 
@@ -47,7 +61,22 @@ impl ReadSources {
             if let Err(at) = sources.replicas.binary_search(&(group, node)) {
                 sources.replicas.insert(at, (group, node));
             }
+            match sources.here {
+                None => {}
+                Some(here) if here == node => sources.answers.local += 1,
+                Some(_) => sources.answers.remote += 1,
+            }
         });
+    }
+
+    /// Counts the further answers that the current future gets. It runs on the node `here`.
+    pub fn begin_count(here: NodeId) {
+        CURRENT.with_borrow_mut(|sources| (sources.here, sources.answers) = (Some(here), AnswerCounts::default()));
+    }
+
+    /// The answers since [`ReadSources::begin_count`].
+    pub fn current_counts() -> AnswerCounts {
+        CURRENT.with_borrow(|sources| sources.answers)
     }
 
     /// The latest timestamp of the reads.
@@ -122,5 +151,21 @@ mod tests {
         note(b"a", 9, 9);
         assert_eq!(sources.replicas(), [(GroupId(5), NodeId(1)), (GroupId(7), NodeId(1))]);
         assert_eq!(sources.read_ts(), Timestamp::new(3, 0));
+    }
+
+    #[test]
+    fn answers_are_counted_from_the_request_on() {
+        let mut sources = ReadSources::default();
+        let reading = pin!(async {
+            note(b"a", 1, 1);
+            ReadSources::begin_count(NodeId(1));
+            note(b"a", 1, 1);
+            note(b"b", 1, 1);
+            ReadSources::note(&Key::from(&b"c"[..]), Timestamp::new(1, 0), GroupId(2), NodeId(2));
+            ReadSources::current_counts()
+        });
+        let polled =
+            Pin::new(&mut sources.collect(b'a', reading)).poll(&mut Context::from_waker(Waker::noop()));
+        assert_eq!(polled, Poll::Ready(AnswerCounts { local: 2, remote: 1 }));
     }
 }

@@ -240,7 +240,8 @@ impl<'e> Cx<'e> {
         let round_trips = self.state.session.shared.round_trips.count();
         let far_round_trips = self.state.session.shared.round_trips.far_count();
         let dead_entries = proto::DeadEntries::current_count();
-        ReadCounts { rows: self.tx.txn().rows_read(), dead_entries, round_trips, far_round_trips }
+        let rows = self.tx.txn().rows_read();
+        ReadCounts { rows, dead_entries, round_trips, far_round_trips, ..ReadCounts::default() }
             .since(self.state.profiled_reads)
     }
 

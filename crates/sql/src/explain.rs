@@ -54,6 +54,10 @@ pub struct ReadCounts {
     pub round_trips: u64,
     /// Waits for other regions.
     pub far_round_trips: u64,
+    /// Reads that replicas on the node of the session have answered. Only the whole statement has them.
+    pub local_reads: u64,
+    /// The same for replicas on other nodes.
+    pub remote_reads: u64,
 }
 
 impl ReadCounts {
@@ -64,6 +68,8 @@ impl ReadCounts {
             dead_entries: self.dead_entries + other.dead_entries,
             round_trips: self.round_trips + other.round_trips,
             far_round_trips: self.far_round_trips + other.far_round_trips,
+            local_reads: self.local_reads + other.local_reads,
+            remote_reads: self.remote_reads + other.remote_reads,
         }
     }
 
@@ -74,13 +80,17 @@ impl ReadCounts {
             dead_entries: self.dead_entries.saturating_sub(earlier.dead_entries),
             round_trips: self.round_trips.saturating_sub(earlier.round_trips),
             far_round_trips: self.far_round_trips.saturating_sub(earlier.far_round_trips),
+            local_reads: self.local_reads.saturating_sub(earlier.local_reads),
+            remote_reads: self.remote_reads.saturating_sub(earlier.remote_reads),
         }
     }
 
     fn named(self) -> impl Iterator<Item = (&'static str, u64)> {
         let far = (self.far_round_trips > 0).then_some(("Far Round Trips", self.far_round_trips));
         let dead = (self.dead_entries > 0).then_some(("Dead Entries", self.dead_entries));
-        [Some(("Rows Read", self.rows)), dead, Some(("Round Trips", self.round_trips)), far]
+        let local = (self.local_reads > 0).then_some(("Local Reads", self.local_reads));
+        let remote = (self.remote_reads > 0).then_some(("Remote Reads", self.remote_reads));
+        [Some(("Rows Read", self.rows)), dead, local, remote, Some(("Round Trips", self.round_trips)), far]
             .into_iter()
             .flatten()
     }

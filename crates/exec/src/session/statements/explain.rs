@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::read_sources::ReadSources;
 use datum::{Batch, Error, FormatSettings, Result};
 use exec_operators::Running;
 use exec_operators::dml::commutative::Way;
@@ -43,6 +44,7 @@ impl Session {
     ) -> Result<Vec<String>> {
         let shows_reads = explain.analyze && (explain.summary || explain.buffers);
         let counter = (shows_reads && self.may_see_dead_entries()).then(DeadEntries::default);
+        ReadSources::begin_count(self.node.coordinator.node());
         DeadEntries::scope(counter, Box::pin(self.explain_lines(explain, portal))).await
     }
 
@@ -137,14 +139,18 @@ impl Session {
         )
     }
 
-    /// The rows that the transaction has read so far, the dead entries of the statement, and the round trips of the session.
+    /// The rows that the transaction has read so far, the dead entries and the reads of the statement, and the round trips
+    /// of the session.
     fn read_counts(&self) -> ReadCounts {
         let rows = self.tx.as_ref().map_or(0, |tx| tx.txn().rows_read());
+        let answers = ReadSources::current_counts();
         ReadCounts {
             rows,
             dead_entries: DeadEntries::current_count(),
             round_trips: self.shared.round_trips.count(),
             far_round_trips: self.shared.round_trips.far_count(),
+            local_reads: answers.local,
+            remote_reads: answers.remote,
         }
     }
 }
