@@ -21,6 +21,7 @@ from .lists import Lists
 from .load import Attempt, Load
 from .nodes import connect, mend, usage_of, wait_until_whole
 from .outages import OUTAGES, Outage
+from .pages import Pages
 from .payments import Payments
 from .volume import Volume
 
@@ -63,7 +64,7 @@ def run(
     cluster = Cluster(nodes, folder=folder, binary=binary, secure=secure, partitions=True, disks=True, startup_seconds=60, start=False)
     load, usage = Load(cluster, seed, clients), Usage(cluster)
     lists = Lists(load, seed, began, all_wait) if with_lists else None
-    payments = Payments(load, seed)
+    payments, pages = Payments(load, seed), Pages(load, seed)
     outages = [OUTAGES[name] for name in names if name in OUTAGES]
     volumes: dict[Node, Volume] = {}
     mounts = contextlib.ExitStack()
@@ -75,6 +76,7 @@ def run(
                 node.directory.symlink_to(volumes[node].directory / "data")
         cluster.start()
         payments.create()
+        pages.create()
         for statement in fates.TABLES if outages else []:
             cluster[0].sql(statement)
         if lists:
@@ -108,7 +110,7 @@ def run(
         took, missing = wait_until_whole(cluster)
         findings += [f"not whole {took:.0f} s after the last fault: {what}" for what in missing]
         load.end()
-        findings += payments.finish()
+        findings += payments.finish() + pages.finish()
         findings += look(cluster, load)
         findings += lists.read_all() if lists else []
         findings += idle(cluster)
@@ -139,13 +141,14 @@ def run(
     if not secure and nodes > 1 and good and not readable:
         findings.append("the proxy sees no rows even without TLS, so it cannot tell whether they are encrypted")
     has_read = any(not read.code for read in load.reads) and payments.proves_enough() and (not lists or lists.proves_enough())
-    result = verdict.verdict(findings, good, has_read)
+    result = verdict.verdict(findings, good, has_read and pages.proves_enough())
     for row in rows:
         tell(row)
     tell(f"{good} transactions acknowledged, {Counter(a.outcome for a in load.attempts)['unknown']} unknown, "
          f"{len(load.reads)} snapshots read")
     if payments.is_active:
         tell(payments.summary())
+    tell(pages.summary())
     if lists:
         tell(f"on lists: {lists.count('ok')} transactions acknowledged, {lists.count('fail')} refused, {lists.count('info')} unknown")
     tell(f"{passed / 1e6:.1f} MB between the nodes, rows readable {readable} times")

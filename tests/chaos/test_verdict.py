@@ -6,6 +6,7 @@ import pytest
 
 from . import verdict
 from .load import Attempt, Read
+from .pages import Visit, of_visits
 from .payments import COMMITTED, NOT_COMMITTED, Doubt, of_doubts, of_payments
 
 
@@ -116,3 +117,10 @@ def test_each_unknown_commit_needs_one_true_answer():
     assert of_doubts([Doubt((1,), "", {COMMITTED}), Doubt((1, 2), "", {NOT_COMMITTED})], {(1,)}) == []
     for answers in (set(), {NOT_COMMITTED}, {"unknown"}, {COMMITTED, NOT_COMMITTED}):
         assert of_doubts([Doubt((1,), "", answers)], {(1,)})
+
+
+def test_a_stale_or_torn_page_is_seen():
+    assert of_visits([Visit(1, 0, 3, 3, 3), Visit(2, 0, 3, 4, 4)]) == []
+    [stale] = of_visits([Visit(1, 0, 3, 2, 2)])
+    [torn] = of_visits([Visit(1, 0, 3, 3, 4)])
+    assert "were stale" in stale and "different editions" in torn
