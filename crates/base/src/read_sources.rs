@@ -71,7 +71,9 @@ impl ReadSources {
 
     /// Counts the further answers that the current future gets. It runs on the node `here`.
     pub fn begin_count(here: NodeId) {
-        CURRENT.with_borrow_mut(|sources| (sources.here, sources.answers) = (Some(here), AnswerCounts::default()));
+        CURRENT.with_borrow_mut(|sources| {
+            (sources.here, sources.answers) = (Some(here), AnswerCounts::default())
+        });
     }
 
     /// The answers since [`ReadSources::begin_count`].

@@ -26,6 +26,7 @@ mod notify;
 mod on_call;
 mod online_ddl;
 mod outbox;
+mod pages;
 mod payments;
 mod private_load;
 mod queue;
@@ -152,6 +153,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
     ("sequence-order", |seed| seed % 83 % 13 == 11, || Box::new(sequence_order::SequenceOrder::default())),
     ("documents", |seed| seed % 73 % 11 == 7, || Box::new(documents::Documents::default())),
+    ("pages", |seed| seed % 71 % 4 == 2, || Box::new(pages::Pages::default())),
     // These give the run regions, so they run only if they are named.
     ("region-residency", |_| false, || Box::new(region_goals::RegionGoals::new(true))),
     ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),
