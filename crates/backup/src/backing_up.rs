@@ -277,7 +277,7 @@ impl Service {
         let mut manifest = Manifest {
             name: layer.clone(),
             cluster: self.parts.cluster,
-            cluster_version: self.node().version.get().0,
+            cluster_version: (self.parts.written_version)().0,
             scope: encode(&details.target.scope),
             has_history: details.target.has_history,
             follows: details.follows.clone(),

@@ -29,6 +29,7 @@ pub use backup_files::Limits;
 use backup_files::{Collection, Keyring, Totals};
 use base::Timestamp;
 use base::env::Env;
+use base::version::Version;
 use external_storage::{Location, Stores};
 use jobs::{JobId, Kinds};
 use proto::BoxFuture;
@@ -52,6 +53,8 @@ pub struct Parts {
     pub stores: Arc<dyn Stores>,
     /// The id of the cluster.
     pub cluster: u128,
+    /// The newest version whose formats any node may have written so far. This node may activate it only later.
+    pub written_version: Box<dyn Fn() -> Version + Send + Sync>,
     /// Sizes of files.
     pub limits: Limits,
     /// A directory for temporary files.

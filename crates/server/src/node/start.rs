@@ -830,6 +830,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         publisher: &Arc<publisher::Service>,
         stores: Arc<dyn Stores>,
         cluster: u128,
+        versions: watch::Receiver<Versions>,
     ) {
         let connections = external_connections::Service::new(node.coordinator.clone());
         let backups = backup::Service::new(backup::Parts {
@@ -837,6 +838,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             connections: connections.clone(),
             stores: stores.clone(),
             cluster,
+            // No node activates a version before all have it as their minimum.
+            written_version: Box::new(move || versions.borrow().minimum),
             limits: self.config.backup_limits,
             temp_dir: self.config.temp_dir.join("backup"),
         });
@@ -925,7 +928,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             waits: waits.clone(),
         });
 
-        self.start_jobs(&node, &publisher, stores, identity.cluster);
+        self.start_jobs(&node, &publisher, stores, identity.cluster, network.watch_versions());
         let zones = Zones { sql: node.clone(), network: network.clone() };
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
         let (pace, metrics) =
