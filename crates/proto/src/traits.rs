@@ -301,9 +301,9 @@ pub trait RangeAdmin: Send + Sync + 'static {
     }
 
     /// Moves the old versions in these spans out of the way of scans, at each live node. It only saves cost, so it
-    /// leaves out a node that cannot do so, and does nothing where there are no nodes.
-    fn sweep<'a>(&'a self, _spans: &'a [Span]) -> BoxFuture<'a, ()> {
-        Box::pin(std::future::ready(()))
+    /// does nothing where there are no nodes. Returns the live nodes that could not finish.
+    fn sweep<'a>(&'a self, _spans: &'a [Span]) -> BoxFuture<'a, Vec<NodeId>> {
+        Box::pin(std::future::ready(Vec::new()))
     }
 
     /// Lets the ranges that begin in this span be merged into their left neighbours. Returns their first keys.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::{GroupId, Key, Span};
+use base::{GroupId, Key, NodeId, Span};
 use catalog::Place;
 use proto::{
     BoxFuture, KvError, LeaveRequest, MergeRequest, RangeAdmin, RangeEvent, RangeStatus, Request, Response,
@@ -200,7 +200,7 @@ impl RangeAdmin for Ranges {
         Box::pin(settle::run(self, &self.statuses, spans))
     }
 
-    fn sweep<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, ()> {
+    fn sweep<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, Vec<NodeId>> {
         Box::pin(vacuum::run(&self.statuses.peers, &self.sweeper, spans))
     }
 

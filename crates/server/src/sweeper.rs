@@ -131,24 +131,24 @@ impl Sweeper {
         }
     }
 
-    /// Sweeps the spans for a moment, up to the present. Returns what is left of them: nothing if it has given up.
-    pub(crate) async fn vacuum(&self, spans: Vec<Span>) -> Vec<Span> {
+    /// Sweeps the spans for a moment, up to the present. Returns what is left of them; `None` if it has given up.
+    pub(crate) async fn vacuum(&self, spans: Vec<Span>) -> Option<Vec<Span>> {
         // Within the task of a statement, the steps would get no permits of their own.
         self.0.env.spawn("vacuum", self.clone().vacuum_slice(spans)).await.unwrap_or_default()
     }
 
-    async fn vacuum_slice(self, mut spans: Vec<Span>) -> Vec<Span> {
+    async fn vacuum_slice(self, mut spans: Vec<Span>) -> Option<Vec<Span>> {
         let begun = Instant::now();
         while begun.elapsed() < VACUUM_SLICE {
             let Some(span) = spans.pop() else { break };
             let sweep = Sweep { span, up_to_ts: self.now(), dead_percent_min: VACUUM_DEAD_PERCENT };
-            let Some(progress) = self.step(&sweep).await else { return Vec::new() };
+            let progress = self.step(&sweep).await?;
             spans.extend(progress.resume.map(|start| Span::new(start, sweep.span.end)));
         }
         if spans.is_empty() {
             self.flush_if_due().await;
         }
-        spans
+        Some(spans)
     }
 
     async fn sweep_offered(&self, mut span: Span) {

@@ -234,8 +234,9 @@ calls! {
     /// An encoded read of EXPLAIN ANALYZE. The answer also says how many dead entries its scans have passed.
     Counted counted(message: Bytes) -> (Bytes, u64) [since Version::RELEASE_0_6], Purpose::Range
         => super::counted_calls::answer(node, from, message).await?;
-    /// Sweeps the node's replicas of these spans for a moment. The answer is what is left of the spans.
-    Vacuum vacuum(spans: Vec<Span>) -> Vec<Span> [since Version::RELEASE_0_6], Purpose::Job
+    /// Sweeps the node's replicas of these spans for a moment. The answer is what is left of the spans, or
+    /// `None` if the node cannot sweep now.
+    Vacuum vacuum(spans: Vec<Span>) -> Option<Vec<Span>> [since Version::RELEASE_0_6], Purpose::Job
         => node.sweeper.vacuum(spans).await;
 }
 

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use base::{NodeId, Span};
-use futures::future::{join, join_all};
+use futures::future::join_all;
 
 use super::Peers;
 use super::calls::Call;
@@ -17,34 +17,37 @@ const SPANS_MAX: usize = 256;
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 /// See [`proto::RangeAdmin::sweep`].
-pub(crate) async fn run(peers: &Peers, sweeper: &Sweeper, spans: &[Span]) {
+pub(crate) async fn run(peers: &Peers, sweeper: &Sweeper, spans: &[Span]) -> Vec<NodeId> {
     if !sweeper.is_enabled() {
-        return;
+        return Vec::new();
     }
-    let here = async {
-        let mut rest = spans.to_vec();
-        while !rest.is_empty() {
-            rest = sweeper.vacuum(rest).await;
-        }
-    };
-    let mut others = Vec::new();
-    for node in peers.live() {
-        others.push(run_at(peers, node, spans));
+    let mut nodes = peers.live();
+    nodes.push(peers.me().node);
+    nodes.sort_unstable();
+    let mut sweeps = Vec::new();
+    for node in &nodes {
+        sweeps.push(run_at(peers, sweeper, *node, spans));
     }
-    join(here, join_all(others)).await;
+    let mut finished = join_all(sweeps).await.into_iter();
+    nodes.retain(|_| finished.next() == Some(false));
+    nodes
 }
 
-/// A node that does not answer keeps its dead entries until scans find them.
-async fn run_at(peers: &Peers, node: NodeId, spans: &[Span]) {
+/// Returns whether the node has swept all spans. If not, it keeps their dead entries until scans find them.
+async fn run_at(peers: &Peers, sweeper: &Sweeper, node: NodeId, spans: &[Span]) -> bool {
     for part in spans.chunks(SPANS_MAX) {
         let mut rest = part.to_vec();
         while !rest.is_empty() {
-            let call = Call::vacuum(rest);
-            let Ok(Ok(left)) = tokio::time::timeout(ANSWER_WITHIN, peers.call(node, &call)).await else {
-                tracing::info!(%node, "VACUUM leaves out a node that does not answer");
-                return;
+            let left = if node == peers.me().node {
+                sweeper.vacuum(rest).await
+            } else {
+                let call = Call::vacuum(rest);
+                let answer = tokio::time::timeout(ANSWER_WITHIN, peers.call(node, &call)).await;
+                answer.ok().and_then(Result::ok).flatten()
             };
+            let Some(left) = left else { return false };
             rest = left;
         }
     }
+    true
 }
