@@ -3,6 +3,8 @@
 base::planted_bugs! {
     /// The shard of an integer depends on its width, so equal values of `int` and `bigint` lie in different shards.
     HashDependsOnType,
+    /// LV1: an update that replaces a large value writes the value, but not its row.
+    ValueWithoutRow,
     /// LV2: a row that gets another key keeps its references, and its large values are not copied.
     NewKeyKeepsReference,
     /// LV4: a writer that drops a reference does not delete its large value.

@@ -26,9 +26,12 @@ impl Ddl<'_> {
         let tables = self.maintained(named, "vacuum");
         let spans: Vec<base::Span> = tables.iter().flat_map(|table| table.spans().to_vec()).collect();
         for node in self.node.ranges.sweep(&spans).await {
-            let warning = Error::new(sqlstate::WARNING, format!("VACUUM has not finished at node {}", node.0))
-                .detail("The node is busy with compactions, cannot write, or does not answer.")
-                .hint("Scans there may be slower until the node sweeps by itself. You can repeat VACUUM later.");
+            let warning = Error::new(
+                sqlstate::WARNING,
+                format!("VACUUM has not finished at node {}", node.0),
+            )
+            .detail("The node is busy with compactions, cannot write, or does not answer.")
+            .hint("Scans there may be slower until the node sweeps by itself. You can repeat VACUUM later.");
             self.shared.notice(Severity::Warning, warning);
         }
         let counted = self.counted(&tables).await;

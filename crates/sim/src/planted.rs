@@ -106,6 +106,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("step-ignores-cancellation", "--faults isolation --workloads bank,queue --raft-log-bytes 1000", || {
         storage(storage::planted::Bug::StepIgnoresCancellation)
     }),
+    ("value-without-row", "--faults hand-over --workloads documents --pin sql.large_value_bytes=64", || {
+        datum(datum::planted::Bug::ValueWithoutRow)
+    }),
     (
         "new-key-keeps-reference",
         "--faults hand-over --workloads documents --pin sql.large_value_bytes=64",

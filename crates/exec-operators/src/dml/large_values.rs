@@ -138,6 +138,15 @@ impl ValueChanges {
         Ok(value)
     }
 
+    /// Whether the planted bug of LV1 leaves out the row that was added last.
+    pub fn omits_row(&self, row: &Key) -> bool {
+        let is_of_row = |(key, _): &(Key, Bytes)| {
+            apart::column_of_key(key.as_bytes())
+                .is_some_and(|column| apart::key(row.as_bytes(), column) == *key)
+        };
+        planted::on(Bug::ValueWithoutRow) && self.puts.last().is_some_and(is_of_row)
+    }
+
     /// Call it after the notes for slots (LV6), and before the rows are written.
     pub async fn write(mut self, cx: &mut Cx<'_>) -> Result<()> {
         if !self.unchanged.is_empty() {

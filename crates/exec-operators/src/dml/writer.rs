@@ -492,7 +492,9 @@ impl RowWriter {
                 } else if cx.tx.has_reinserted(&old_key)? {
                     value = catalog::reinserted(&value).into();
                 }
-                puts.push((new_key, value));
+                if changes_key || !large.omits_row(&new_key) {
+                    puts.push((new_key, value));
+                }
                 for (at, index) in self.layout.secondary.iter().enumerate() {
                     if large_values::skips_index(&self.layout, index.position, old, Some(*new))? {
                         continue;
