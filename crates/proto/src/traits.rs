@@ -48,8 +48,8 @@ pub trait KvSender: Send + Sync + 'static {
     /// Sends a request and waits for the response.
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>>;
 
-    /// Answers a Get or a short Scan by a plain call, if it lies in one Raft group that this node leads, and nothing has
-    /// to be waited for.
+    /// Answers a Get or a short Scan by a plain call, if it lies in one Raft group whose replica on this node may serve it,
+    /// and nothing has to be waited for.
     fn try_read(&self, _request: &Request) -> LocalRead {
         Err(WouldWait)
     }
@@ -148,6 +148,11 @@ pub trait RangeSender: Send + Sync + 'static {
 
     /// [`KvSender::try_read`] at this node's replica of a range.
     fn try_read_here(&self, _group: GroupId, _request: &Request) -> LocalRead {
+        Err(WouldWait)
+    }
+
+    /// [`RangeSender::try_read_here`] in a range that another node is thought to lead.
+    fn try_read_at_follower(&self, _group: GroupId, _request: &Request) -> LocalRead {
         Err(WouldWait)
     }
 

@@ -9,13 +9,13 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use base::Span;
-use proto::{GetRequest, KvError, Request, Response};
+use base::{Key, Span};
+use proto::{GetRequest, KvError, LocalRead, Request, Response, ScanRequest, WouldWait};
 use storage::Reader;
 use storage::mvcc::Decided;
 
 use crate::applied_state::{AppliedState, Bounds};
-use crate::commands::{export, get, scan};
+use crate::commands::{export, get, scan, try_read};
 use crate::read::read_at;
 use crate::settings::Settings;
 
@@ -77,4 +77,41 @@ pub async fn read_closed(
         }
         _ => Err(KvError::NotLeader { range: group, hint: None }),
     }
+}
+
+/// [`read_closed`] as a plain call, for a Get or a short Scan that meets no intent and no uncertain version.
+///
+/// # Errors
+/// If the read must be sent as a request.
+pub fn try_read_closed(
+    state: &AppliedState,
+    settings: &Settings,
+    decided: &Arc<Decided>,
+    request: &Request,
+) -> LocalRead {
+    let (keys, span, read): (&[Key], _, _) = match request {
+        Request::Get(GetRequest { keys, read }) => (keys.as_slice(), None, read),
+        Request::Scan(ScanRequest { span, read, .. }) => (&[][..], Some(span), read),
+        _ => return Err(WouldWait),
+    };
+    if !read.is_passive() {
+        return Err(WouldWait);
+    }
+    let allows = |bounds: &Bounds| {
+        bounds.served_span.covers(keys, span) && bounds.thresholds.check_gc(Span::all, read.read_ts).is_ok()
+    };
+    if let [key] = keys
+        && let (epoch, Some(bounds)) = state.known()
+        && allows(&bounds)
+        && let Ok(value) = try_read::unchanged_value(&*state.data, decided, key, read.read_ts)
+        && state.is_at(epoch)
+    {
+        return Ok(Response::Get(vec![value]));
+    }
+    let (bounds, snapshot) = state.snapshot()?;
+    if !allows(&bounds) {
+        return Err(WouldWait);
+    }
+    let reader = Reader::new(snapshot).with_decided(decided.clone());
+    try_read::rows(scan::Source { reader, leaseholder: None }, request, &read_at(read), settings, state.group)
 }

@@ -50,7 +50,7 @@ mod watches;
 
 pub use applied_state::AppliedState;
 pub use changed_keys::Exports;
-pub use closed_ts::read_closed;
+pub use closed_ts::{read_closed, try_read_closed};
 pub use commands::scan::parallel::ScanHelpers;
 pub use garbage::{GarbageStatus, RangeGarbage};
 pub use lease_handoff::{HandoffState, HandoffStates};

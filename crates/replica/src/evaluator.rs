@@ -129,6 +129,11 @@ pub trait Evaluators: Send + Sync + 'static {
         Box::pin(async move { Err(KvError::NotLeader { range: state.group, hint: None }) })
     }
 
+    /// See [`range::try_read_closed`].
+    fn try_read_closed(&self, _state: &AppliedState, _request: &Request) -> LocalRead {
+        Err(WouldWait)
+    }
+
     /// See [`range::read_leased`].
     fn read_leased<'a>(
         &'a self,
@@ -209,6 +214,10 @@ impl Evaluators for Ranges {
         request: Request,
     ) -> BoxFuture<'a, Result<Response, KvError>> {
         Box::pin(range::read_closed(state, &self.settings, &self.decided, request))
+    }
+
+    fn try_read_closed(&self, state: &AppliedState, request: &Request) -> LocalRead {
+        range::try_read_closed(state, &self.settings, &self.decided, request)
     }
 
     fn read_leased<'a>(

@@ -613,11 +613,22 @@ impl Store {
     /// # Errors
     /// If the read must go through [`Store::send`].
     pub fn try_read(&self, group: GroupId, request: &Request) -> LocalRead {
+        let replica = self.0.get(group).ok_or(WouldWait)?;
         // A read at a closed timestamp does not involve the leaseholder.
         if request.closed_read_ts().is_some() {
-            return Err(WouldWait);
+            replica.try_read_closed(request)
+        } else {
+            replica.try_read(request)
         }
-        self.0.get(group).ok_or(WouldWait)?.try_read(request)
+    }
+
+    /// [`Store::try_read`] without the leaseholder: at a closed timestamp, or under a replica lease.
+    ///
+    /// # Errors
+    /// If the read must be sent as a request.
+    pub fn try_read_at_follower(&self, group: GroupId, request: &Request) -> LocalRead {
+        let replica = self.0.get(group).ok_or(WouldWait)?;
+        replica.try_read_closed(request).or_else(|WouldWait| replica.try_read_leased(request))
     }
 
     /// The descriptor of a range, as its replica here has applied it; `None` if there is none, or it cannot be read.

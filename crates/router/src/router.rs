@@ -716,14 +716,16 @@ impl KvSender for Router {
     fn try_read(&self, request: &Request) -> LocalRead {
         let first = request.route_key().ok_or(WouldWait)?;
         // This visits only the range of the first key, and copies no descriptor.
-        let led_here = Cell::new(None);
+        let found = Cell::new(None);
         self.0.cache.count(first, first, |range, leaseholder| {
-            let is_here = leaseholder == Some(self.0.here) && is_read_within(request, range);
-            led_here.set(is_here.then_some(range.id));
+            found.set(is_read_within(request, range).then_some((range.id, leaseholder)));
             true
         });
-        let group = led_here.get().ok_or(WouldWait)?;
-        let answer = self.0.sender.try_read_here(group, request)?;
+        let (group, leaseholder) = found.get().ok_or(WouldWait)?;
+        let answer = match leaseholder == Some(self.0.here) {
+            true => self.0.sender.try_read_here(group, request)?,
+            false => self.0.sender.try_read_at_follower(group, request)?,
+        };
         if let Response::Get(values) = &answer
             && values.len() > 1
             && value_bytes(values) > self.0.settings.get_bytes_max

@@ -14,7 +14,8 @@ use bytes::Bytes;
 use proto::{
     GetRequest, LocalRead, LockOptions, LockWait, ReadOptions, Request, Response, ScanRequest, WouldWait,
 };
-use storage::ReadAt;
+use storage::mvcc::Decided;
+use storage::{Engine, ReadAt, Reader};
 
 use super::scan::Source;
 use crate::leaseholder::Core;
@@ -103,15 +104,26 @@ pub(crate) fn one_key(core: &Core, key: &Key, read: &ReadOptions) -> Result<Opti
 
 /// The newest value of a key, if it is also the value at `read_ts`, and this incarnation may serve it.
 fn newest_value(core: &Core, key: &Key, read_ts: Timestamp) -> Result<Option<Bytes>, WouldWait> {
-    let newest = match core.engine.cached_version(key.as_bytes()).map_err(|_| WouldWait)? {
+    let value = unchanged_value(&*core.engine, &core.decided, key, read_ts)?;
+    may_serve(core, Extent::Keys(std::slice::from_ref(key)), read_ts)?;
+    Ok(value)
+}
+
+/// The newest value of a key in the engine, if it is also the value at `read_ts`.
+pub(crate) fn unchanged_value(
+    engine: &dyn Engine,
+    decided: &Arc<Decided>,
+    key: &Key,
+    read_ts: Timestamp,
+) -> Result<Option<Bytes>, WouldWait> {
+    let newest = match engine.cached_version(key.as_bytes()).map_err(|_| WouldWait)? {
         Some(newest) => newest,
         None => {
-            let snapshot = core.engine.snapshot().map_err(|_| WouldWait)?;
-            core.reader(snapshot).newest(key.as_bytes()).map_err(|_| WouldWait)?
+            let reader = Reader::new(engine.snapshot().map_err(|_| WouldWait)?);
+            reader.with_decided(decided.clone()).newest(key.as_bytes()).map_err(|_| WouldWait)?
         }
     };
     require(newest.as_ref().is_none_or(|version| version.meta.ts <= read_ts))?;
-    may_serve(core, Extent::Keys(std::slice::from_ref(key)), read_ts)?;
     Ok(newest.and_then(|version| version.value))
 }
 

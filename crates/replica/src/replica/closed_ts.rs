@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::{NodeId, Timestamp};
-use proto::{KvError, Request, Response};
+use proto::{KvError, LocalRead, Request, Response, WouldWait};
 
 use super::Replica;
 use crate::closed_ts::Closed;
@@ -94,6 +94,24 @@ impl Replica {
             return None;
         }
         Some(self.answer_closed(request.clone()).await)
+    }
+
+    /// [`Replica::read_closed`] as a plain call.
+    pub(crate) fn try_read_closed(&self, request: &Request) -> LocalRead {
+        if request.closed_read_ts().is_none_or(|read_ts| read_ts > self.closed_ts()) {
+            return Err(WouldWait);
+        }
+        let answer = self.try_read_applied(request)?;
+        base::sometimes!("a closed timestamp was read");
+        self.shared.metrics.closed_reads.inc();
+        Ok(answer)
+    }
+
+    /// Answers a Get or a short Scan by a plain call. The caller knows that all writes which it must see are applied.
+    pub(super) fn try_read_applied(&self, request: &Request) -> LocalRead {
+        let answer = self.shared.evaluators.try_read_closed(&self.applied_state, request)?;
+        // The engine may have another replica of the range by now.
+        if self.status.borrow().is_open() { Ok(answer) } else { Err(WouldWait) }
     }
 
     /// Answers a read whose timestamp is closed here.

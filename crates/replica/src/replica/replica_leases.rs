@@ -7,7 +7,7 @@ use base::trace::{self, Kind};
 use base::{NodeId, Span, Timestamp};
 use parking_lot::Mutex;
 use proto::replica_leases::{LeaseAnswer, LeaseGrant};
-use proto::{KvError, Request, Response};
+use proto::{KvError, LocalRead, Request, Response, WouldWait};
 use range::{LeaseHolding, NotedRead, ReadState};
 use tokio::sync::Notify;
 
@@ -87,6 +87,23 @@ impl Replica {
             read.served();
         }
         Some(answer)
+    }
+
+    /// [`Replica::read_leased`] as a plain call.
+    pub(crate) fn try_read_leased(&self, request: &Request) -> LocalRead {
+        if !self.may_hold_lease(request) {
+            return Err(WouldWait);
+        }
+        let noted = self.with_holding(|holding, applied, now| {
+            let read = holding.note(request, applied, now)?;
+            (holding.state_of(&read, applied, now) == ReadState::Ready).then_some(read)
+        });
+        let read = noted.flatten().ok_or(WouldWait)?;
+        let answer = self.try_read_applied(request)?;
+        base::sometimes!("a follower served a read of the present");
+        self.shared.metrics.leased_reads.inc();
+        read.served();
+        Ok(answer)
     }
 
     /// `None` if the read is declined.

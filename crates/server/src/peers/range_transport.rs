@@ -90,6 +90,13 @@ impl RangeSender for RangeTransport {
         self.store.try_read(group, request)
     }
 
+    fn try_read_at_follower(&self, group: GroupId, request: &Request) -> LocalRead {
+        if trace::current().is_some() {
+            return Err(WouldWait);
+        }
+        self.store.try_read_at_follower(group, request)
+    }
+
     fn send_batches(
         &self,
         node: NodeId,
