@@ -423,22 +423,62 @@ impl Accumulator {
         true
     }
 
-    /// The same for an argument that is not NULL. `sum` and `avg` take it as a number of their type, and `count` only
-    /// counts it.
+    /// The same for the cell of an argument that is not NULL. The word is a number of the aggregate's type: an integer, a
+    /// mantissa, or the bits of a float. `count` only counts it.
     #[inline(always)]
-    pub(crate) fn add_plain(&mut self, mantissa: i64, scale: u16) -> bool {
-        match &mut self.state {
-            State::Decimal { n, sum } => {
-                if !sum.add_short(Decimal::new(mantissa, scale)) {
+    pub(crate) fn add_plain(&mut self, word: i64, scale: u16) -> bool {
+        use AggregateKind::{Max, Min, SumFloat8};
+        use Datum::{Date, Int4, Int8, Timestamp, TimestampTz};
+        match (&mut self.state, self.kind) {
+            (State::Decimal { n, sum }, _) => {
+                if !sum.add_short(Decimal::new(word, scale)) {
                     return false;
                 }
                 *n += 1;
             }
-            State::Int { n, sum } => (*n, *sum) = (*n + 1, *sum + i128::from(mantissa)),
-            State::Count(n) => *n += 1,
+            (State::Int { n, sum }, _) => (*n, *sum) = (*n + 1, *sum + i128::from(word)),
+            (State::Count(n), _) => *n += 1,
+            (State::Float { n, sum, .. }, SumFloat8) => {
+                let more = *sum + f64::from_bits(word as u64);
+                if *n == 0 || !more.is_finite() {
+                    return false;
+                }
+                (*n, *sum) = (*n + 1, more);
+            }
+            (State::Best(Int8(best) | Timestamp(best) | TimestampTz(best)), Min) => *best = word.min(*best),
+            (State::Best(Int8(best) | Timestamp(best) | TimestampTz(best)), Max) => *best = word.max(*best),
+            (State::Best(Int4(best) | Date(best)), Min) => *best = (word as i32).min(*best),
+            (State::Best(Int4(best) | Date(best)), Max) => *best = (word as i32).max(*best),
             _ => return false,
         }
         true
+    }
+
+    /// Whether [`Accumulator::add_plain`] would take any 256 words of this scale. Then their order does not matter.
+    pub(crate) fn takes_total(&self, scale: u16) -> bool {
+        let is_small = |mantissa: i128| mantissa.unsigned_abs() < 1 << 125;
+        match &self.state {
+            State::Count(_) | State::Int { .. } => true,
+            State::Decimal { sum: Sum::Short(sum), .. } => {
+                let aligned = sum.align(Decimal { mantissa: 1 << 72, scale });
+                aligned.is_some_and(|(sum, terms, _)| is_small(sum) && is_small(terms))
+            }
+            _ => false,
+        }
+    }
+
+    /// Adds so many arguments with this sum, after [`Accumulator::takes_total`].
+    pub(crate) fn add_total(&mut self, count: i64, total: Decimal) {
+        match &mut self.state {
+            State::Count(n) => *n += count,
+            State::Int { n, sum } => (*n, *sum) = (*n + count, *sum + total.mantissa),
+            State::Decimal { n, sum } => {
+                let is_added = sum.add_short(total);
+                base::invariant!(is_added, "a total fits the sum that takes it");
+                *n += count;
+            }
+            _ => {}
+        }
     }
 
     /// Adds argument values, without regard to DISTINCT and ORDER BY.

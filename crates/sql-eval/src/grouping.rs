@@ -93,6 +93,16 @@ impl Grouping {
         self.index.find(hash, |group| is_key(&self.keys[group * width..(group + 1) * width]))
     }
 
+    /// Finds the numbers of the groups.
+    pub(crate) fn index(&self) -> &GroupIndex {
+        &self.index
+    }
+
+    /// The values of all keys, group by group.
+    pub(crate) fn keys(&self) -> &[Datum] {
+        &self.keys
+    }
+
     /// The group of a key. It is created if it does not exist.
     #[inline(always)]
     fn group(&mut self, key: &[Datum]) -> usize {

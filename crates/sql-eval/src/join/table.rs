@@ -92,6 +92,18 @@ impl JoinTable {
         self.find(hash_key(key), key).map(|known| self.chains[known].first)
     }
 
+    /// Finds the numbers of [`JoinTable::keys`].
+    pub(crate) fn index(&self) -> &GroupIndex {
+        &self.index
+    }
+
+    /// The first row of the key with this number.
+    #[inline(always)]
+    pub(crate) fn first_of(&self, key: u32) -> u32 {
+        // With one row for each key the numbers are equal, which saves a read from memory.
+        if self.longest_chain == 1 { key } else { self.chains[key as usize].first }
+    }
+
     /// The next row with the key of this one.
     #[inline]
     pub fn following(&self, row: u32) -> Option<u32> {

@@ -278,6 +278,16 @@ impl Selection {
         Selection { rows: ALL, len: count }
     }
 
+    /// These rows, which are in ascending order and may repeat.
+    pub(super) fn of(rows: &[u8]) -> Selection {
+        let mut selection = Selection::first(0);
+        for same in rows.chunk_by(|a, b| a == b) {
+            selection.rows[selection.len] = same[0];
+            selection.len += 1;
+        }
+        selection
+    }
+
     #[inline(always)]
     pub fn rows(&self) -> &[u8] {
         &self.rows[..self.len]

@@ -47,6 +47,18 @@ pub(super) struct Compiler<'p> {
     loads: Vec<Load>,
     rows: StoredRows,
     depth: usize,
+    /// Set during [`Compiler::over_joined_rows`].
+    joined: Option<Vec<JoinedColumn>>,
+}
+
+/// A column of joined rows that nodes read. The caller must fill it.
+pub(super) struct JoinedColumn {
+    /// Its position in the program's row.
+    pub place: u32,
+    pub kind: Kind,
+    pub column: usize,
+    /// The column of the frame that has its values for the stored rows, unless it belongs to a table.
+    pub stored: Option<usize>,
 }
 
 /// A state of the compiler to which it can return.
@@ -70,7 +82,14 @@ pub(crate) fn conjuncts(condition: &Expr) -> Vec<&Expr> {
 
 impl<'p> Compiler<'p> {
     pub fn new(layout: &'p RowLayout) -> Compiler<'p> {
-        Compiler { layout, columns: Vec::new(), loads: Vec::new(), rows: StoredRows::new(), depth: 0 }
+        Compiler {
+            layout,
+            columns: Vec::new(),
+            loads: Vec::new(),
+            rows: StoredRows::new(),
+            depth: 0,
+            joined: None,
+        }
     }
 
     /// Compiles one step of a program. Returns it with the columns that no earlier step decodes. Steps must run in the
@@ -87,6 +106,16 @@ impl<'p> Compiler<'p> {
             self.layout.decoder_into(self.layout.width as usize, |ordinal| in_key(ordinal).then_some(ordinal))
         });
         Some((Loads { columns, key }, step))
+    }
+
+    /// Compiles nodes that see joined rows in place of stored ones. Returns them with the columns that they read.
+    pub fn over_joined_rows<T>(
+        &mut self,
+        compile: impl FnOnce(&mut Self) -> Option<T>,
+    ) -> Option<(T, Vec<JoinedColumn>)> {
+        self.joined = Some(Vec::new());
+        let compiled = compile(self);
+        compiled.zip(self.joined.take())
     }
 
     pub fn mark(&self) -> Mark {
@@ -119,6 +148,10 @@ impl<'p> Compiler<'p> {
         node
     }
 
+    pub fn values<'e>(&mut self, exprs: impl IntoIterator<Item = &'e Expr>) -> Option<Vec<Node>> {
+        exprs.into_iter().map(|expr| self.value(expr)).collect()
+    }
+
     /// A value where the condition is true, and NULL elsewhere.
     pub(crate) fn value_where(&mut self, condition: &Expr, expr: &Expr) -> Option<Node> {
         let (conditions, value) = (self.conditions(condition)?, self.value(expr)?);
@@ -138,7 +171,8 @@ impl<'p> Compiler<'p> {
         exprs.into_iter().map(|expr| self.value_of(kind, expr)).collect()
     }
 
-    fn conditions(&mut self, expr: &Expr) -> Option<Vec<Node>> {
+    /// The [`conjuncts`] of a condition.
+    pub fn conditions(&mut self, expr: &Expr) -> Option<Vec<Node>> {
         self.values_of(Kind::Bool, conjuncts(expr))
     }
 
@@ -152,7 +186,7 @@ impl<'p> Compiler<'p> {
                 let cell = kind.cell(value, &mut self.rows)?;
                 self.constant(kind, cell)
             }
-            Expr::Column(ordinal, _) => self.column(*ordinal),
+            Expr::Column(place, ty) => self.column(*place, *ty),
             Expr::Call { function, args, ty } => self.call(function, args, Kind::of(*ty)?),
             Expr::Cast { expr, to, explicit } => self.cast(expr, *to, *explicit),
             Expr::And(parts) | Expr::Or(parts) => {
@@ -214,7 +248,21 @@ impl<'p> Compiler<'p> {
         self.add(kind, Operation::Unary(operation, Box::new(input)))
     }
 
-    fn column(&mut self, ordinal: u32) -> Option<Node> {
+    fn column(&mut self, place: u32, ty: Type) -> Option<Node> {
+        let Some(joined) = &self.joined else { return self.stored_column(place) };
+        if let Some(known) = joined.iter().find(|known| known.place == place) {
+            return Some(Node { kind: known.kind, column: known.column, operation: Operation::Ready });
+        }
+        let (kind, stored) = match place < self.layout.width {
+            true => self.stored_column(place).map(|node| (node.kind, Some(node.column)))?,
+            false => (Kind::of(ty)?, None),
+        };
+        let node = self.add(kind, Operation::Ready)?;
+        self.joined.as_mut()?.push(JoinedColumn { place, kind, column: node.column, stored });
+        Some(node)
+    }
+
+    fn stored_column(&mut self, ordinal: u32) -> Option<Node> {
         if let Some(load) = self.loads.iter().find(|load| load.ordinal == ordinal) {
             return Some(Node { kind: load.kind, column: load.column, operation: Operation::Ready });
         }

@@ -1,12 +1,14 @@
 //! [`KeyStages`]: the key filters of a program's joins, tested on typed columns before any row is decoded.
 
+use std::hash::Hasher;
 use std::sync::Arc;
 
+use datum::hash::KeyHasher;
 use datum::types::Type;
 
-use super::column::{Frame, Selection};
+use super::column::{Form, Frame, Kind, Selection};
 use super::compile::Compiler;
-use super::groups::hash_row;
+use super::keys::Typed;
 use super::load::{Loader, Loads};
 use super::node::Node;
 use crate::expr::Expr;
@@ -102,10 +104,18 @@ impl KeyStage {
 
     #[inline(never)]
     fn test(&mut self, frame: &Frame, selection: &mut Selection) {
-        let (before, cells) = (selection.rows().len(), &frame.columns[self.column.column]);
-        let (key, filter) = (std::slice::from_ref(&self.column), &*self.filter);
-        selection
-            .retain(|row| !cells[usize::from(row)].is_null && filter.admits_hash(hash_row(key, frame, row)));
+        let (before, filter) = (selection.rows().len(), &*self.filter);
+        let admits = |column: Typed<'_>, row: u8| {
+            let mut hasher = KeyHasher::default();
+            column.hash_into(row, &frame.rows, &mut hasher);
+            !column.cell(row).is_null & filter.admits_hash(hasher.finish())
+        };
+        let column = Typed::of(&self.column, frame);
+        match column.kind.form() {
+            // All these kinds have one hash. With a constant kind, the loop does not test it.
+            Form::Word => selection.retain(|row| admits(Typed { kind: Kind::Int8, ..column }, row)),
+            _ => selection.retain(|row| admits(column, row)),
+        }
         self.tested += before as u64;
         self.dropped += (before - selection.rows().len()) as u64;
     }

@@ -1,7 +1,7 @@
 //! [`Kernels`]: a program, compiled into loops over the typed columns of a batch of rows.
 //!
 //! ```text
-//!   stored rows ──► stage ──► stage ──► … ──► selection ──► keys and arguments ──► groups
+//!   stored rows ──► stage ──► stage ──► … ──► selection ──► joins ──► rows or groups
 //!                     │ decodes its columns for the selected rows, tests them, and narrows the selection
 //! ```
 //! A stage is one condition of the filter, in the order in which it was written. So no condition sees a row that an
@@ -15,15 +15,19 @@
 //!
 //! - `rows.rs`: the copies of the stored rows; `column.rs`: columns and selections; `load.rs`: from rows to columns
 //! - `compile.rs`: from expressions to nodes; `node.rs`: their evaluation; `scalar.rs`, `like.rs`: the loops
-//! - `groups.rs`: grouping and aggregates; `key_filters.rs`: the filters of joins, which follow the stages
+//! - `key_filters.rs`: the filters of joins, which follow the stages; `output.rs`: all that follows these
+//! - `joins.rs`: probes and their conditions; `groups.rs`: aggregates; `keys.rs`: the search for the keys of both
 
 mod column;
 mod compile;
 mod groups;
+mod joins;
 mod key_filters;
+mod keys;
 mod like;
 mod load;
 mod node;
+mod output;
 mod rows;
 mod scalar;
 #[cfg(test)]
@@ -36,14 +40,13 @@ use self::column::Frame;
 pub(crate) use self::column::{BATCH_ROWS, Kind, Selection};
 use self::compile::Compiler;
 pub(crate) use self::compile::conjuncts;
-use self::groups::GroupKernels;
 use self::key_filters::KeyStages;
 use self::load::{Loader, Loads};
 use self::node::Node;
+use self::output::OutputKernels;
 pub(crate) use self::rows::{KeyReader, ROW_BYTES_MAX, StoredRows};
 use crate::expr::{EvalContext, Expr};
-use crate::grouping::Grouping;
-use crate::program::{Output, Program};
+use crate::program::{Output, Program, ProgramRunner};
 
 /// The kernels of one program, and the batch that they work on.
 #[derive(Debug)]
@@ -52,10 +55,9 @@ pub(crate) struct Kernels {
     loader: Loader,
     stages: Vec<Stage>,
     key_stages: KeyStages,
-    /// With the columns that they need beyond those of the stages.
-    groups: Option<(Loads, GroupKernels)>,
+    output: Option<OutputKernels>,
     filter_credit: Credit,
-    groups_credit: Credit,
+    output_credit: Credit,
 }
 
 /// A step that narrows the selection.
@@ -89,33 +91,29 @@ impl Kernels {
     pub fn compile(program: &Program, keys: KeyReader) -> Option<Kernels> {
         let mut compiler = Compiler::new(&program.layout);
         let stages = stages(&mut compiler, program);
-        let (key_filters, has_steps) = match &program.output {
-            Output::Joined(joins) => (joins.key_filters.as_slice(), !joins.steps.is_empty()),
-            _ => (&[][..], false),
+        let key_filters = match &program.output {
+            Output::Joined(joins) => joins.key_filters.as_slice(),
+            _ => &[],
         };
         let key_stages = KeyStages::compile(&mut compiler, key_filters);
-        let groups = match program.output.after_joins() {
-            Output::Partial { group_by, aggregates } if !has_steps => {
-                compiler.step(|compiler| GroupKernels::compile(compiler, group_by, aggregates))
-            }
-            _ => None,
-        };
-        if key_stages.is_empty() && is_without_kernels(&stages, groups.is_some()) {
+        let output = OutputKernels::compile(&mut compiler, program);
+        let has_output = output.as_ref().is_some_and(|output| !output.only_copies());
+        if key_stages.is_empty() && is_without_kernels(&stages, has_output) {
             return None;
         }
         // `count(*)` reads no value, so none is copied.
         let reads_values = program.filter.is_some()
-            || !key_stages.is_empty()
-            || groups.as_ref().is_none_or(|(loads, _)| !loads.is_empty());
+            || !key_filters.is_empty()
+            || !output.as_ref().is_some_and(OutputKernels::reads_nothing);
         let (frame, loader) = compiler.finish(keys, reads_values);
         Some(Kernels {
             frame,
             loader,
             stages,
             key_stages,
-            groups,
+            output,
             filter_credit: Credit::FULL,
-            groups_credit: Credit::FULL,
+            output_credit: Credit::FULL,
         })
     }
 
@@ -150,7 +148,8 @@ impl Kernels {
                 })?,
             }
         }
-        self.key_stages.run(&mut self.loader, &mut self.frame, selection, self.groups.is_some())
+        let loads_all = self.makes_output();
+        self.key_stages.run(&mut self.loader, &mut self.frame, selection, loads_all)
     }
 
     /// How many rows the key filters have dropped in [`Kernels::filter`], up to this one.
@@ -158,35 +157,43 @@ impl Kernels {
         self.key_stages.dropped().rows().partition_point(|row| *row <= last) as u64
     }
 
-    /// Adds rows that have passed [`Kernels::filter`] to their groups, until these have `bytes_max`. Returns how many it
-    /// has added, at least one of any. `None` if the groups have no kernels, or these give up.
-    pub fn aggregate(
+    /// Runs the rest of the program on rows that have passed [`Kernels::filter`], until the output has `bytes_max`.
+    /// Returns how many it has run, at least one of any. `None` if the rest has no kernels, or these give up.
+    pub fn add_to_output(
         &mut self,
         passed: &Selection,
-        groups: &mut Grouping,
+        runner: &mut ProgramRunner,
         bytes_max: usize,
     ) -> Result<Option<usize>> {
-        let Some((loads, kernels)) = &self.groups else { return Ok(None) };
-        let has_worked = self.loader.load(loads, &mut self.frame, passed).is_some()
-            && kernels.evaluate(&mut self.frame, passed).is_some();
-        if self.groups_credit.note(has_worked) {
-            return kernels.add(&self.frame, passed, groups, bytes_max).map(Some);
+        // An output that is full already ends with the first row, even if that adds nothing.
+        let applies = self.makes_output() && runner.bytes() < bytes_max;
+        let Some(output) = self.output.as_ref().filter(|_| applies) else { return Ok(None) };
+        let computed = output.compute(&mut self.loader, &mut self.frame, passed);
+        self.output_credit.note(computed.is_some());
+        if let Some(computed) = computed {
+            let last = output.add(&computed, &self.frame, passed, runner, bytes_max)?.unwrap_or(u8::MAX);
+            return Ok(Some(passed.rows().partition_point(|row| *row <= last)));
         }
-        if self.groups_credit.is_spent() {
-            self.groups = None;
+        if self.output_credit.is_spent() {
+            self.output = None;
         }
         Ok(None)
+    }
+
+    /// Whether the kernels of the output are in use.
+    pub(crate) fn makes_output(&self) -> bool {
+        self.output.as_ref().is_some_and(|output| !output.only_copies())
     }
 
     /// Whether the rest of the scan is faster row by row.
     pub(crate) fn is_useless(&self) -> bool {
         self.filter_credit.is_spent()
-            || (self.key_stages.is_empty() && is_without_kernels(&self.stages, self.groups.is_some()))
+            || (self.key_stages.is_empty() && is_without_kernels(&self.stages, self.makes_output()))
     }
 }
 
-fn is_without_kernels(stages: &[Stage], has_groups: bool) -> bool {
-    !has_groups && stages.iter().all(|stage| matches!(stage, Stage::RowByRow(..)))
+fn is_without_kernels(stages: &[Stage], has_output: bool) -> bool {
+    !has_output && stages.iter().all(|stage| matches!(stage, Stage::RowByRow(..)))
 }
 
 /// The stages of the filter. All conditions from the first to the last one without kernels form one stage, so that it

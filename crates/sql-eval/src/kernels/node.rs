@@ -5,8 +5,8 @@
 use datum::types::{ColumnType, Type};
 use datum::value::Datum;
 
-use super::column::{Cell, Column, Frame, Kind, Selection};
-use super::scalar::{Binary, Loop, Unary};
+use super::column::{Cell, Column, Form, Frame, Kind, Selection};
+use super::scalar::{Binary, Loop, Unary, select_numbers};
 use crate::expr::EvalContext;
 use crate::function::Function;
 use crate::functions::cast_value;
@@ -59,6 +59,15 @@ pub(super) enum Argument {
 impl Node {
     /// Narrows a selection to the rows for which this condition is true. `None` if it gives up.
     pub fn select(&self, frame: &mut Frame, selection: &mut Selection) -> Option<()> {
+        if let Operation::Binary(Binary::Compare(form @ (Form::Word | Form::Decimal), comparison), operands) =
+            &self.operation
+        {
+            let (left, right) = &**operands;
+            left.evaluate(frame, selection)?;
+            right.evaluate(frame, selection)?;
+            let columns = (&frame.columns[left.column], &frame.columns[right.column]);
+            return select_numbers(*form, *comparison, columns, &frame.rows, selection);
+        }
         self.evaluate(frame, selection)?;
         let truths = &frame.columns[self.column];
         selection.retain(|row| truths[usize::from(row)].is_true());

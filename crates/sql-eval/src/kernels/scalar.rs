@@ -172,6 +172,26 @@ pub(super) fn trimmed(cell: Cell, rows: &StoredRows) -> Cell {
     Cell { extra: text.len() as u32, ..cell }
 }
 
+/// Narrows a selection to the rows in which a comparison of words or of decimals is true. It fills no column.
+#[inline(never)]
+pub(super) fn select_numbers(
+    form: Form,
+    comparison: Comparison,
+    (left, right): (&Column, &Column),
+    rows: &StoredRows,
+    selection: &mut Selection,
+) -> Option<()> {
+    let orders = Orders::of(comparison);
+    let holds = |form: Form, row: u8| {
+        let (a, b) = (left[usize::from(row)], right[usize::from(row)]);
+        Some(!(a.is_null | b.is_null) && orders.contains(form.order(a, b, rows)?))
+    };
+    match form {
+        Form::Word => selection.try_retain(|row| holds(Form::Word, row)),
+        _ => selection.try_retain(|row| holds(Form::Decimal, row)),
+    }
+}
+
 impl Binary {
     #[inline(never)]
     pub fn run(self, cells: Loop<'_>, right: &Column, rows: &StoredRows) -> Option<()> {

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   the first rows, and large ones ───────────────────────────────────────────► row by row ──► output
-//!   the others ──► batch ──► kernels of the filter ──► kernels of the groups ────────────────► output
+//!   the others ──► batch ──► kernels of the filter ──► kernels of the output ────────────────► output
 //!                                │ they give up            │ there are none, or they give up
 //!                                └► the batch, row by row  └► the rows that have passed, one by one
 //! ```
@@ -243,7 +243,7 @@ impl LimitedOutput {
             usize::try_from(self.limits.rows.saturating_sub(self.passed).max(1)).unwrap_or(usize::MAX),
         );
         let last = self.push_passed(kernels, &selection)?;
-        self.runner.count_unseen(kernels.dropped_by_keys(last.unwrap_or(u8::MAX)), 0);
+        self.runner.count_removed(kernels.dropped_by_keys(last.unwrap_or(u8::MAX)));
         self.examined += last.map_or(count as u64, |row| u64::from(row) + 1);
         Ok(())
     }
@@ -254,11 +254,9 @@ impl LimitedOutput {
             return Ok(None);
         }
         if self.passed_keys.is_none()
-            && let Some(groups) = self.runner.groups_mut()
-            && let Some(taken) = kernels.aggregate(passed, groups, self.limits.bytes)?
+            && let Some(taken) = kernels.add_to_output(passed, &mut self.runner, self.limits.bytes)?
         {
             self.passed += taken as u64;
-            self.runner.count_unseen(0, taken as u64);
             let last = passed.rows()[taken - 1];
             return Ok((!self.check_limits(kernels.rows().key(last))?).then_some(last));
         }

@@ -216,11 +216,34 @@ impl ProgramRunner {
         Ok(true)
     }
 
-    /// Counts rows that it has not seen: kernels have dropped them by key filters, or have added them to the groups.
-    pub(super) fn count_unseen(&mut self, removed: u64, grouped: u64) {
+    /// Counts rows that kernels have dropped by key filters.
+    pub(super) fn count_removed(&mut self, removed: u64) {
         if let Some(joins) = &mut self.joins {
             joins.counts.removed += removed;
-            joins.counts.rows[0] += grouped;
+        }
+    }
+
+    /// Counts rows that kernels have run: those before the first step of the joins, then those after each one.
+    pub(crate) fn count_joined(&mut self, rows: impl Iterator<Item = u64>) {
+        if let Some(joins) = &mut self.joins {
+            joins.counts.rows.iter_mut().zip(rows).for_each(|(count, more)| *count += more);
+        }
+    }
+
+    /// Adds a row of the output that kernels have computed. For first rows, the values of the sort keys come before it.
+    #[inline]
+    pub(crate) fn push_values(&mut self, values: impl Iterator<Item = Datum>) {
+        let Sink { out, bytes, .. } = &mut self.sink;
+        let is_evaluated = matches!(out, Out::Rows(_));
+        match out {
+            Out::Columns(batch) | Out::Rows(batch) => {
+                batch.push(values.inspect(|value| *bytes += value.memory_size()));
+                if is_evaluated && batch.width() == 0 {
+                    *bytes += size_of::<Datum>();
+                }
+            }
+            Out::Top(rows, _) => rows.offer(values),
+            Out::Groups(_) | Out::Sample(..) => {}
         }
     }
 
@@ -229,7 +252,7 @@ impl ProgramRunner {
     }
 
     /// The groups, if the output has partial aggregates.
-    pub(super) fn groups_mut(&mut self) -> Option<&mut Grouping> {
+    pub(crate) fn groups_mut(&mut self) -> Option<&mut Grouping> {
         if let Out::Groups(groups) = &mut self.sink.out { Some(groups) } else { None }
     }
 

@@ -126,6 +126,21 @@ impl TopRows {
         for key in self.top.exprs() {
             self.candidate.push(key.eval(row, &EvalContext::none())?);
         }
+        Ok(self.admits_candidate())
+    }
+
+    /// Adds a row if it can be one of the first. The values are those of its keys, followed by its output.
+    pub(super) fn offer(&mut self, mut values: impl Iterator<Item = Datum>) {
+        self.candidate.clear();
+        self.candidate.extend(values.by_ref().take(self.top.keys.len()));
+        if self.admits_candidate() {
+            let keyed = self.candidate.drain(..).chain(values).collect();
+            self.keep(keyed);
+        }
+    }
+
+    #[inline]
+    fn admits_candidate(&mut self) -> bool {
         let own = &self.candidate[..self.top.ranking.partition_keys];
         let first = self.partitions.get(self.current).and_then(|partition| partition.rows.first());
         if !own.is_empty() && !first.is_some_and(|row| row.starts_with(own)) {
@@ -137,11 +152,11 @@ impl TopRows {
             }
         }
         let partition = &self.partitions[self.current];
-        Ok(!partition.is_full
+        !partition.is_full
             || match self.top.compare(&self.candidate, &partition.rows[partition.kept - 1]) {
                 Ordering::Equal => self.top.ranking.rank != Rank::RowNumber,
                 order => order.is_lt(),
-            })
+            }
     }
 
     /// Adds the row that was just admitted.
@@ -151,13 +166,17 @@ impl TopRows {
         for column in columns {
             keyed.push(column.eval(row, &EvalContext::none())?);
         }
+        self.keep(keyed);
+        Ok(())
+    }
+
+    fn keep(&mut self, keyed: Vec<Datum>) {
         self.bytes += bytes_of(&keyed);
         let partition = &mut self.partitions[self.current];
         partition.rows.push(keyed);
         if partition.rows.len() as u64 / 2 >= self.top.limit.max(partition.kept as u64) {
             self.bytes -= partition.trim(&self.top);
         }
-        Ok(())
     }
 
     pub(super) fn bytes(&self) -> usize {

@@ -1,5 +1,6 @@
 //! Kernels against the evaluation row by row. Values are compared as `Debug` shows them, so scales and signs count.
 
+mod joins;
 mod random;
 
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use datum::{Batch, Datum, Result, Type};
 
 use self::random::{Generator, Row, operator};
 use super::compile::Compiler;
-use super::groups::hash_row;
+use super::keys::{Keys, Typed};
 use super::{KeyReader, Selection};
 use crate::aggregate::Accumulator;
 use crate::program::{BatchRunner, Limits, Output, ProgramRunner};
@@ -43,13 +44,13 @@ fn a_kernel_gives_the_value_of_each_row_or_gives_up() {
                     continue;
                 }
                 worked += 1;
-                for &row in selection.rows() {
+                let columns = [Typed::of(&node, &frame)];
+                let keys = Keys { columns: &columns, texts: &frame.rows, rows: selection.rows() };
+                for (&row, hash) in selection.rows().iter().zip(keys.hashes()) {
                     let values = &batch[usize::from(row)].values;
                     let found = node.kind.datum(frame.columns[node.column][usize::from(row)], &frame.rows);
-                    assert_eq!(
-                        hash_row(std::slice::from_ref(&node), &frame, row),
-                        hash_key(std::slice::from_ref(&found))
-                    );
+                    assert_eq!(hash, hash_key(std::slice::from_ref(&found)));
+                    assert!(keys.has(row, std::slice::from_ref(&found)));
                     let (found, expected) = (Result::Ok(found), expr.eval(values, &EvalContext::none()));
                     assert_eq!(
                         format!("{found:?}"),

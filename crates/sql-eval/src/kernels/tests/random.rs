@@ -51,6 +51,8 @@ pub struct Generator {
     pub layout: Arc<RowLayout>,
     /// The same without the added columns, and with one that was dropped.
     old_layout: RowLayout,
+    /// The columns of joined tables that expressions may read.
+    pub joined: Vec<(u32, Type)>,
 }
 
 impl Generator {
@@ -83,18 +85,18 @@ impl Generator {
         let mut old_layout = layout.clone();
         old_layout.value.retain(|column| !ADDED.contains(&column.ordinal));
         old_layout.value.push(ValueColumn { id: 15, ..column(12) });
-        Generator { rng, extremes: 200, layout: Arc::new(layout), old_layout }
+        Generator { rng, extremes: 200, layout: Arc::new(layout), old_layout, joined: Vec::new() }
     }
 
     pub fn pick<T: Clone>(&self, among: &[T]) -> T {
         among[self.rng.below(among.len() as u64) as usize].clone()
     }
 
-    fn one_in(&self, count: u64) -> bool {
+    pub fn one_in(&self, count: u64) -> bool {
         self.rng.below(count) == 0
     }
 
-    fn some<T>(&self, most: u64, make: impl Fn() -> T) -> Vec<T> {
+    pub fn some<T>(&self, most: u64, make: impl Fn() -> T) -> Vec<T> {
         (0..self.rng.below(most + 1)).map(|_| make()).collect()
     }
 
@@ -108,7 +110,7 @@ impl Generator {
         Row { key: layout.encode_key(&values).unwrap(), value: layout.encode_value(&values).unwrap(), values }
     }
 
-    fn value(&self, ty: Type) -> Datum {
+    pub fn value(&self, ty: Type) -> Datum {
         let (small, is_extreme) = (self.rng.below(9) as i64 - 3, self.one_in(self.extremes));
         let int = |least: i64, greatest: i64| match is_extreme {
             true => self.pick(&[least, greatest, greatest - 1, greatest / 3]),
@@ -154,7 +156,8 @@ impl Generator {
     }
 
     pub fn column(&self, ty: Type) -> Expr {
-        let ordinals: Vec<u32> = (0..).zip(TYPES).filter(|(_, own)| *own == ty).map(|(at, _)| at).collect();
+        let all = (0..).zip(TYPES).chain(self.joined.iter().copied());
+        let ordinals: Vec<u32> = all.filter(|(_, own)| *own == ty).map(|(at, _)| at).collect();
         Expr::Column(self.pick(&ordinals), ty)
     }
 
@@ -243,7 +246,7 @@ impl Generator {
         })
     }
 
-    fn aggregate(&self) -> AggregateCall {
+    pub fn aggregate(&self) -> AggregateCall {
         let name = self.pick(&["count", "count", "sum", "sum", "avg", "min", "max", "stddev", "bool_or"]);
         let ty = if self.one_in(3) { Numeric } else { self.ty() };
         let args = if self.one_in(4) { vec![] } else { vec![self.expr(ty, self.pick(&[0, 0, 1, 2]))] };
