@@ -60,7 +60,12 @@ impl Running {
             if may_write { cx.tx.begin_checks(|| session.shared.routines.call_stack.depth()) } else { None };
         // A caller that takes all rows counts down from the greatest number.
         cx.state.is_fetched_in_parts = cx.state.rows_wanted < u64::MAX / 2;
+        if !self.query.writes {
+            let cost = self.query.ctes.iter().fold(self.query.root.cost, |sum, cte| sum + cte.plan.cost);
+            cx.tx.run_query(cost as u64);
+        }
         let mut out = self.advance(cx).await;
+        cx.tx.pause_query();
         if let Some(scope) = scope {
             if !self.query.writes
                 && keeps_rows(cx)

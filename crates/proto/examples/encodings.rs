@@ -76,6 +76,7 @@ impl Both for GetRequest {
             stale_ok: m.stale_ok,
             turn: m.turn_nanos.map(Duration::from_nanos),
             begun: None,
+            marks: None,
         };
         Some(GetRequest { keys: m.keys.into_iter().map(Key::from).collect(), read })
     }
@@ -235,6 +236,7 @@ fn main() {
         stale_ok: false,
         turn: None,
         begun: None,
+        marks: None,
     };
     measure("get", &GetRequest { keys: vec![key(1)], read }, &arguments);
 

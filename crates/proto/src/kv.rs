@@ -16,6 +16,7 @@ use crate::export::{ExportRequest, ExportResponse, ShardFilter};
 use crate::guard::Guard;
 use crate::load::LoadRequest;
 use crate::locks::{AnnounceRequest, LockOptions, PassLocksRequest, UnlockNumbersRequest};
+use crate::marks::{Mark, MarkRequest, Marks};
 use crate::merge::MergeRequest;
 use crate::records::{Evidence, Intent, RangeDescriptor, Staged, TxnRecord, TxnRef};
 
@@ -78,6 +79,8 @@ pub enum Request {
     PassLocks(PassLocksRequest),
     /// Gives some keys a Raft group of their own. The answer is that of a split.
     Leave(LeaveRequest),
+    /// Lets a follower serve the reads of one snapshot. Since cluster version 9.
+    Mark(MarkRequest),
 }
 
 /// Options of a read.
@@ -103,6 +106,9 @@ pub struct ReadOptions {
     /// replaced by one of that node's clock.
     #[serde(skip)]
     pub begun: Option<Reading>,
+    /// Set in a long query: this node's replica should serve the read under one of these marks, or under a new one.
+    #[serde(skip)]
+    pub marks: Option<Arc<Marks>>,
 }
 
 /// A clock reading that was taken at or after the beginning of a transaction.
@@ -492,6 +498,8 @@ pub enum Response {
     Batch(BatchResponse),
     /// For [`Request::Load`]: this key has a value, and nothing was written.
     Duplicate(Key),
+    /// For [`Request::Mark`].
+    Mark(Mark),
 }
 
 impl Response {
@@ -562,6 +570,7 @@ impl Request {
                 | Request::Export(_)
                 | Request::ExportShards(..)
                 | Request::Batch(_)
+                | Request::Mark(_)
         )
     }
 
@@ -601,6 +610,7 @@ impl Request {
         match self {
             Request::Get(request) => Some(&mut request.read.begun),
             Request::Scan(request) => Some(&mut request.read.begun),
+            Request::Mark(request) => Some(&mut request.read.begun),
             _ => None,
         }
     }
@@ -635,6 +645,7 @@ impl Request {
             Request::Announce(r) => Some(&r.key),
             Request::Export(r) | Request::ExportShards(r, _) => Some(&r.from.key),
             Request::Batch(r) => r.first_key(),
+            Request::Mark(r) => Some(&r.span.start),
         }
     }
 }

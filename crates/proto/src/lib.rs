@@ -14,7 +14,9 @@ mod guard;
 pub mod kv;
 mod load;
 mod locks;
+mod marks;
 mod merge;
+pub mod planted;
 mod raft_group;
 pub mod records;
 pub mod replica_leases;
@@ -36,6 +38,7 @@ pub use load::{ExistingKeys, Load, LoadRequest};
 pub use locks::{
     AnnounceRequest, Grant, LockNumbers, LockOptions, LockPurpose, PassLocksRequest, UnlockNumbersRequest,
 };
+pub use marks::{Mark, MarkRequest, Marks};
 pub use merge::{Merge, MergeRequest};
 pub use raft_group::{GroupedRange, RaftGroup};
 pub use records::*;

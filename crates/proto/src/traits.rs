@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use crate::batch::{BatchRequest, BatchResponse};
 use crate::error::KvError;
 use crate::forward::{ForwardOutcome, ForwardedCommit};
-use crate::kv::{LockStrength, Request, Response};
+use crate::kv::{LockStrength, ReadOptions, Request, Response};
+use crate::marks::{Mark, Marks};
 use crate::records::RangeDescriptor;
 
 /// A boxed future.
@@ -100,8 +101,8 @@ pub trait KvSender: Send + Sync + 'static {
     }
 
     /// About how many ranges other nodes would be asked for: that of `first`, and those that follow it below `end`.
-    /// `is_stale`: the read lies so far in the past that any replica can serve it.
-    fn far_ranges(&self, _first: &Key, _end: &Key, _is_stale: bool) -> usize {
+    /// `is_stale`: the read lies so far in the past that any replica can serve it. `marks`: those of a long query.
+    fn far_ranges(&self, _first: &Key, _end: &Key, _is_stale: bool, _marks: Option<&Marks>) -> usize {
         0
     }
 }
@@ -151,9 +152,30 @@ pub trait RangeSender: Send + Sync + 'static {
         Err(WouldWait)
     }
 
-    /// [`RangeSender::try_read_here`] in a range that another node is thought to lead.
-    fn try_read_at_follower(&self, _group: GroupId, _request: &Request) -> LocalRead {
+    /// [`RangeSender::try_read_here`] in a range that another node is thought to lead. `mark` serves this request.
+    fn try_read_at_follower(&self, _group: GroupId, _request: &Request, _mark: Option<Mark>) -> LocalRead {
         Err(WouldWait)
+    }
+
+    /// The leader of this node's replica, and how far that replica has applied the log. `None` unless it follows a
+    /// leader that gives marks, and needs one for this read.
+    fn mark_source(&self, _group: GroupId, _read: &ReadOptions) -> Option<(NodeId, u64)> {
+        None
+    }
+
+    /// Waits until this node's replica has applied the log up to an index. `false` if it lags.
+    fn await_applied(&self, _group: GroupId, _index: u64) -> BoxFuture<'_, bool> {
+        Box::pin(std::future::ready(false))
+    }
+
+    /// Answers a read at this node's replica, under a mark that serves it. `None`: the leaseholder must answer it.
+    fn read_marked(
+        &self,
+        _group: GroupId,
+        _request: Request,
+        _mark: Mark,
+    ) -> BoxFuture<'_, Option<Result<Response, KvError>>> {
+        Box::pin(std::future::ready(None))
     }
 
     /// Sends a batch to `node`'s replica of each of some ranges, in one message. The answers have the same order. There

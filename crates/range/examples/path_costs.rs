@@ -77,6 +77,7 @@ async fn main() {
         stale_ok: false,
         turn: None,
         begun: None,
+        marks: None,
     };
     measure("get", ROUNDS, |i| {
         send(Request::Get(GetRequest { keys: vec![key(i * 7919 % KEYS)], read: read(now()) }))

@@ -17,6 +17,7 @@ mod invariants;
 pub(crate) mod load;
 pub(crate) mod lock;
 pub(crate) mod lock_free;
+pub(crate) mod mark;
 pub(crate) mod merge;
 pub(crate) mod prepare;
 pub(crate) mod query_record;

@@ -228,6 +228,7 @@ impl Leaseholder {
                     async move { admission.paced(pin!(commands::validate::execute(core, request))).await },
                 )
             }
+            Request::Mark(request) => Box::pin(commands::mark::execute(core, request)),
             Request::Lock(request) => Box::pin(commands::lock::lock(core, request)),
             Request::Unlock(request) => Box::pin(async move { commands::lock::unlock(core, request) }),
             Request::UnlockNumbers(request) => {

@@ -85,6 +85,10 @@ base::planted_bugs! {
     TransferKeepsReplicaLeases,
     /// FR4: a replica keeps its descriptor and its GC threshold in memory after the log has changed them.
     AppliedStateOutlivesChange,
+    /// FR5: a mark neither bumps the timestamp cache nor waits for commands in flight.
+    MarkIsNoRead,
+    /// FR5: a mark shortens the uncertainty interval although its span has intents.
+    MarkIgnoresIntents,
     /// A3: a command keeps its permit until it is applied.
     PermitHeldWhileWaiting,
     /// A7: writes are not noted in watches.

@@ -117,6 +117,7 @@ fn show_response(response: Response) -> String {
         Response::Done | Response::Unlocked { .. } => "done".into(),
         Response::Committed(at) => format!("committed @{}", time(at)),
         Response::Duplicate(key) => format!("duplicate {}", text(key.as_bytes())),
+        Response::Mark(_) => "marked".into(),
         Response::Updated(_) => "updated".into(),
         Response::Batch(_) => "answers of a batch".into(),
         Response::Announced(keys) => format!("{} announced by others", keys.len()),

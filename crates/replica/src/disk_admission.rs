@@ -79,6 +79,7 @@ impl Need {
             Request::Get(_)
             | Request::Scan(_)
             | Request::Batch(_)
+            | Request::Mark(_)
             | Request::Validate(_)
             | Request::Lock(_)
             | Request::Unlock(_)

@@ -27,6 +27,8 @@ pub(crate) struct Metrics {
     pub(crate) writes: Counter,
     pub(crate) leased_reads: Counter,
     pub(crate) declined_reads: Counter,
+    pub(crate) marked_reads: Counter,
+    pub(crate) declined_marked_reads: Counter,
     pub(crate) snapshots_installed: Counter,
     pub(crate) snapshot_sent_bytes: Counter,
 }
@@ -46,11 +48,17 @@ impl Metrics {
             let help = "Reads of global tables and of the catalog at followers with a replica lease.";
             registry.counter("range_leased_reads_total", &[("result", result)], help)
         };
+        let marked = |result| {
+            let help = "Reads of long queries at the followers on this node.";
+            registry.counter("range_marked_reads_total", &[("result", result)], help)
+        };
         Metrics {
             reads: requests("read"),
             writes: requests("write"),
             leased_reads: leased("served"),
             declined_reads: leased("declined"),
+            marked_reads: marked("served"),
+            declined_marked_reads: marked("declined"),
             log_sync_seconds: registry.histogram(
                 "raft_log_sync_duration_seconds",
                 &[],

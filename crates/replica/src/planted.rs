@@ -48,6 +48,8 @@ pub enum Bug {
     LoadOvertakesCheck,
     /// Close a timestamp that no lease covers (T7a).
     CloseWithoutLease,
+    /// Serve a read under a mark before its index is applied (FR5).
+    ReadBeforeMarkApplied,
     /// Send a snapshot without the transaction records, intent marks and thresholds.
     SnapshotWithoutRecords,
     /// Ingest a snapshot without deleting the versions and intents that the replica had (CU1).

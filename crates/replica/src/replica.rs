@@ -53,6 +53,7 @@ mod heartbeats;
 #[cfg(debug_assertions)]
 pub mod lease_checker;
 mod liveness;
+mod marks;
 mod progress;
 mod quiet_scans;
 mod replica_leases;

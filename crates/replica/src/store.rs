@@ -24,7 +24,9 @@ use base::{GroupId, NodeId, Span, Timestamp};
 use hybrid_clock::{Clock, ClockId};
 use parking_lot::{Mutex, RwLock};
 use proto::wire::Durable;
-use proto::{KvError, LocalRead, RangeDescriptor, RangeMode, RangeStatus, Request, Response, WouldWait};
+use proto::{
+    KvError, LocalRead, Mark, RangeDescriptor, RangeMode, RangeStatus, Request, Response, WouldWait,
+};
 use storage::keys::{self, RangeState};
 use storage::{CursorOptions, Engine, Engines, HeadCache, Reader, Space, WriteBatch};
 use tokio::sync::watch;
@@ -60,6 +62,7 @@ mod idle_logs;
 mod load;
 mod log_budget;
 pub mod lost_quorum;
+mod marks;
 mod measure;
 mod members;
 mod merge;
@@ -596,6 +599,9 @@ impl Store {
             let upto = export.upto;
             return Box::pin(replica.export(gateway, request, upto)).await;
         }
+        if let Request::Mark(request) = request {
+            return Box::pin(replica.mark(gateway, request)).await;
+        }
         let admitted = self.0.disk_admission.admit(&request, || self.needs_full_follower(&replica))?;
         if !admitted.delay.is_zero() {
             base::sometimes!("a write was delayed for compactions");
@@ -622,13 +628,17 @@ impl Store {
         }
     }
 
-    /// [`Store::try_read`] without the leaseholder: at a closed timestamp, or under a replica lease.
+    /// [`Store::try_read`] without the leaseholder: at a closed timestamp, under a replica lease, or under a mark that
+    /// serves this request.
     ///
     /// # Errors
     /// If the read must be sent as a request.
-    pub fn try_read_at_follower(&self, group: GroupId, request: &Request) -> LocalRead {
+    pub fn try_read_at_follower(&self, group: GroupId, request: &Request, mark: Option<Mark>) -> LocalRead {
         let replica = self.0.get(group).ok_or(WouldWait)?;
-        replica.try_read_closed(request).or_else(|WouldWait| replica.try_read_leased(request))
+        match mark {
+            Some(mark) => replica.try_read_marked(request, mark),
+            None => replica.try_read_closed(request).or_else(|WouldWait| replica.try_read_leased(request)),
+        }
     }
 
     /// The descriptor of a range, as its replica here has applied it; `None` if there is none, or it cannot be read.

@@ -377,6 +377,7 @@ pub(crate) fn get_many(keys: &[&str]) -> Request {
         stale_ok: false,
         turn: None,
         begun: None,
+        marks: None,
     };
     Request::Get(GetRequest { keys: keys.iter().map(|k| key(k)).collect(), read })
 }

@@ -3,6 +3,7 @@
 mod batch;
 mod far_waits;
 mod forward;
+mod marks;
 mod near;
 
 use std::cell::Cell;
@@ -22,7 +23,7 @@ use futures::StreamExt as _;
 use futures::stream;
 use proto::{
     BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, ForwardOutcome, GcRequest,
-    GetRequest, KvError, KvSender, LocalRead, LockRequest, Partition, PassLocksRequest, Piece, Place,
+    GetRequest, KvError, KvSender, LocalRead, LockRequest, Marks, Partition, PassLocksRequest, Piece, Place,
     RangeDescriptor, RangeSender, Request, ResolveRequest, Response, ScanRequest, ScanResponse, ScanRows,
     UnlockNumbersRequest, UnlockRequest, ValidateRequest, WouldWait,
 };
@@ -172,6 +173,7 @@ impl Router {
             | Request::Export(_)
             | Request::ExportShards(..)
             | Request::Batch(_)
+            | Request::Mark(_)
             | Request::Merge(_)) => self.whole(whole).await,
         }
     }
@@ -506,6 +508,14 @@ impl Router {
                 return answer;
             }
         }
+        if request.read_options().is_some_and(|read| self.wants_mark(range, read))
+            && let Some(answer) = Box::pin(self.read_marked(range, request)).await
+        {
+            if answer.is_ok() {
+                note_source(request, range.id, self.0.here);
+            }
+            return answer;
+        }
         let mut candidates = self.candidates(range, any_replica);
         let mut tried: HashMap<NodeId, u32> = HashMap::default();
         let mut rounds = 0;
@@ -718,13 +728,15 @@ impl KvSender for Router {
         // This visits only the range of the first key, and copies no descriptor.
         let found = Cell::new(None);
         self.0.cache.count(first, first, |range, leaseholder| {
-            found.set(is_read_within(request, range).then_some((range.id, leaseholder)));
+            let is_led_here = leaseholder == Some(self.0.here);
+            let mark = if is_led_here { None } else { marks::known_mark(range, request) };
+            found.set(is_read_within(request, range).then_some((range.id, is_led_here, mark)));
             true
         });
-        let (group, leaseholder) = found.get().ok_or(WouldWait)?;
-        let answer = match leaseholder == Some(self.0.here) {
+        let (group, is_led_here, mark) = found.get().ok_or(WouldWait)?;
+        let answer = match is_led_here {
             true => self.0.sender.try_read_here(group, request)?,
-            false => self.0.sender.try_read_at_follower(group, request)?,
+            false => self.0.sender.try_read_at_follower(group, request, mark)?,
         };
         if let Response::Get(values) = &answer
             && values.len() > 1
@@ -773,12 +785,12 @@ impl KvSender for Router {
         self.0.is_spread.load(Ordering::Relaxed)
     }
 
-    fn far_ranges(&self, first: &Key, end: &Key, is_stale: bool) -> usize {
+    fn far_ranges(&self, first: &Key, end: &Key, is_stale: bool, marks: Option<&Marks>) -> usize {
         let here = self.0.here;
         self.0.cache.count(first, end, |range, leaseholder| {
             let is_here = || range.voters().any(|node| node == here);
             match leaseholder {
-                Some(node) if !is_stale => node != here,
+                Some(node) if !is_stale => node != here && !marks.is_some_and(|it| it.has_clean_mark(range)),
                 _ => !is_here() && range.voters().next().is_some(),
             }
         })

@@ -229,6 +229,7 @@ fn read() -> ReadOptions {
         stale_ok: false,
         turn: None,
         begun: None,
+        marks: None,
     }
 }
 

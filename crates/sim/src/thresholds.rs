@@ -68,6 +68,12 @@ fn apply(options: &Options, is_forced: bool) -> Result<(), DrawError> {
         RaftGroups::ByLoad => pins,
         RaftGroups::Forced => format!("test.forced_regrouping={},{pins}", u8::from(is_forced)),
     };
+    // Few queries of a run are long enough to read at a follower.
+    let pins = if options.original || options.has_one_check() {
+        pins
+    } else {
+        format!("test.forced_marks=1,{pins}")
+    };
     Draw { seed: are_drawn.then_some(options.seed), pins }.apply()
 }
 

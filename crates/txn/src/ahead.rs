@@ -255,7 +255,7 @@ impl Transaction {
 
     /// Sends a batch, and puts the rows that have come with index entries into memory.
     async fn send_batch(&mut self, keys: &[Key], scans: Vec<BatchScan>) -> Option<BatchResponse> {
-        let mut read = self.read_options(self.view.snapshot?);
+        let mut read = self.query_options(self.view.snapshot?);
         if planted::on(Bug::AheadIgnoresUncertainty) {
             read.uncertainty_limit = read.read_ts;
         }

@@ -45,7 +45,8 @@ impl Transaction {
         }
         let is_old =
             |read_ts: Timestamp| read_ts.add(FOLLOWER_READ_LAG).wall <= self.coordinator.clock.physical();
-        self.coordinator.sender.far_ranges(first, end, self.is_fixed() && self.read_ts().is_some_and(is_old))
+        let is_stale = self.is_fixed() && self.read_ts().is_some_and(is_old);
+        self.coordinator.sender.far_ranges(first, end, is_stale, self.query.marks())
     }
 
     fn far_ranges_among<'k>(&self, keys: impl Iterator<Item = &'k Key> + Clone) -> usize {

@@ -43,6 +43,7 @@ mod loader;
 mod lock_batch;
 mod lock_numbers;
 mod locks_ahead;
+mod long_query;
 mod memory;
 mod metrics;
 pub mod planted;

@@ -477,7 +477,7 @@ impl Transaction {
             });
         loop {
             let snapshot = self.snapshot()?;
-            let (read_ts, mut read) = (snapshot.read_ts, self.read_options(snapshot));
+            let (read_ts, mut read) = (snapshot.read_ts, self.query_options(snapshot));
             if minds_newer {
                 read.uncertainty_limit = Timestamp::MAX;
             } else if newest {
@@ -538,7 +538,8 @@ impl Transaction {
             return None;
         }
         let snapshot = self.snapshot().ok()?;
-        let answer = self.coordinator.sender.try_read(&request(self.read_options(snapshot))).ok()?;
+        let request = request(self.query_options(snapshot));
+        let answer = self.coordinator.sender.try_read(&request).ok()?;
         (!self.follow_clock_step()).then_some(answer)
     }
 
@@ -554,6 +555,7 @@ impl Transaction {
             stale_ok: self.is_fixed(),
             turn: None,
             begun: begun.map(|ts| Reading { clock: self.coordinator.clock.id(), ts }),
+            marks: None,
         }
     }
 

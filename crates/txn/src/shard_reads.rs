@@ -50,7 +50,7 @@ impl Transaction {
                 scans,
                 bytes_max: JOIN_BYTES_MAX.get(),
                 examined_max: JOIN_KEYS_MAX.get(),
-                read: self.read_options(snapshot),
+                read: self.query_options(snapshot),
             };
             let mut pages = self.coordinator.sender.read_batch(batch).await.pages.into_iter();
             self.coordinator.metrics.batches.inc();
@@ -92,7 +92,7 @@ impl Transaction {
                     row_limit: page.row_limit,
                     byte_limit: page.byte_limit,
                     program: page.sent_program().cloned(),
-                    read: self.read_options(snapshot),
+                    read: self.query_options(snapshot),
                 })));
             }
             let answers = join_all(calls).await;

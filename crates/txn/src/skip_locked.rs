@@ -131,6 +131,7 @@ impl Transaction {
             stale_ok: false,
             turn: None,
             begun: None,
+            marks: None,
         };
         let mut tries = Tries::start();
         loop {

@@ -22,6 +22,7 @@ use crate::holds::Holds;
 use crate::isolation::Level;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::lock_numbers::Numbering;
+use crate::long_query::LongQuery;
 use crate::planted::{self, Bug};
 use crate::read_committed::StatementMark;
 use crate::read_set::ReadSet;
@@ -91,6 +92,7 @@ pub struct Transaction {
     /// See [`Transaction::note_pause`].
     pub(crate) paused_at: Option<Timestamp>,
     pub(crate) rows_read: u64,
+    pub(crate) query: LongQuery,
     pub(crate) ahead: ReadsAhead,
     /// See [`Transaction::refuse_wide_reads`].
     pub(crate) wide_read_refusal: Weak<AtomicBool>,
@@ -134,6 +136,7 @@ impl Transaction {
             holds: Holds::new(account),
             paused_at: None,
             rows_read: 0,
+            query: LongQuery::default(),
             ahead: ReadsAhead::default(),
             wide_read_refusal: Weak::new(),
             widest_row_bytes: 0,
@@ -179,6 +182,7 @@ impl Transaction {
     pub(crate) fn enter_statement(&mut self) {
         self.forget_pause();
         self.buffer.begin_statement();
+        self.query = LongQuery::after(self.rows_read);
         self.next_statement();
         self.locks.live.iter().for_each(Registration::beat);
     }

@@ -105,6 +105,7 @@ mod tests {
                 stale_ok: false,
                 turn: Some(Duration::from_millis(9)),
                 begun: None,
+                marks: None,
             },
         })
     }

@@ -208,6 +208,7 @@ mod tests {
             stale_ok: false,
             turn: None,
             begun: None,
+            marks: None,
         };
         holding.note(&Request::Get(GetRequest { keys: vec![Key::from(vec![key])], read }), 5, at(wall))
     }

@@ -71,6 +71,7 @@ pub fn read(id: Option<u64>, read_ts: Timestamp, limit: Timestamp) -> ReadOption
         stale_ok: false,
         turn: None,
         begun: None,
+        marks: None,
     }
 }
 

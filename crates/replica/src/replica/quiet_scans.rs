@@ -25,13 +25,18 @@ impl Replica {
     /// Whether this request should leave the range quiescent. A scan that goes back within one lease wakes the range,
     /// because the range is then in regular use.
     pub(super) fn is_passing_scan(&self, request: &Request) -> bool {
-        let Request::Scan(scan) = request else { return false };
+        let scan = match request {
+            Request::Scan(scan) => Some(scan),
+            // It stands for all pages of a scan.
+            Request::Mark(_) => None,
+            _ => return false,
+        };
         if !self.is_quiescent() || request.is_locking_read() || !self.shared.has_many_awake_ranges() {
             return false;
         }
         let Some(leader) = self.incarnation() else { return false };
         let now = Timestamp::new(self.shared.clock.physical(), 0);
-        self.scan_position.advance(scan) || !self.lease.covers(leader.term, now)
+        scan.is_some_and(|scan| self.scan_position.advance(scan)) || !self.lease.covers(leader.term, now)
     }
 
     /// Lists many other ranges as awake, until the next beat.

@@ -12,7 +12,8 @@ use bytes::Bytes;
 use futures::future::join_all;
 use proto::replica_leases::is_global;
 use proto::{
-    BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, KvError, RangeDescriptor, ScanRows,
+    BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, KvError, RangeDescriptor, Request,
+    Response, ScanRows,
 };
 
 use super::Router;
@@ -67,6 +68,9 @@ impl Router {
             tracing::debug!(%error, "a batch is sent in part, since a range was not found");
         }
         let ranges = parts.len() as u64;
+        if batch.read.usable_marks().is_some() {
+            parts = Box::pin(self.read_marked_parts(&batch, parts, &mut answers)).await;
+        }
         for _ in 0..TRIES_MAX {
             let mut by_node: BTreeMap<NodeId, Vec<Part>> = BTreeMap::new();
             for part in std::mem::take(&mut parts) {
@@ -94,6 +98,37 @@ impl Router {
         }
         parts.iter().for_each(|part| answers.refuse_first(part));
         answers.joined(&batch)
+    }
+
+    /// Answers parts at the followers on this node, and returns the others.
+    async fn read_marked_parts(
+        &self,
+        batch: &BatchRequest,
+        parts: Vec<Part>,
+        answers: &mut Answers,
+    ) -> Vec<Part> {
+        let ranges = parts.len() as u64;
+        let (marked, mut others): (Vec<Part>, Vec<Part>) = parts
+            .into_iter()
+            .partition(|part| part.holder.is_none() && self.wants_mark(&part.range, &batch.read));
+        let request = |part: &Part| Request::Batch(part.request(batch, &answers.pieces, ranges));
+        let requests: Vec<Request> = marked.iter().map(request).collect();
+        let mut reads = Vec::with_capacity(marked.len());
+        for (part, request) in marked.iter().zip(&requests) {
+            reads.push(self.read_marked(&part.range, request));
+        }
+        let responses = join_all(reads).await;
+        let here = self.0.here;
+        for (part, response) in marked.into_iter().zip(responses) {
+            match response {
+                Some(Ok(Response::Batch(response))) => {
+                    let part = Part { holder: Some(here), ..part };
+                    others.extend(self.receive(batch, here, part, Some(Ok(response)), answers));
+                }
+                _ => others.push(part),
+            }
+        }
+        others
     }
 
     /// Finds the ranges of the reads. Those that it leaves out stay skipped.

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use base::version::Version;
 use base::{GroupId, NodeId, Span, Timestamp, trace};
 use proto::{
-    BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, LocalRead, RangeSender, Request,
-    Response, WouldWait,
+    BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, LocalRead, Mark, RangeSender,
+    ReadOptions, Request, Response, WouldWait,
 };
 use replica::{Closed, Message, NodeHeartbeat, NodeHeartbeatReply, Reply, Store, Transport, TransportError};
 use rpc::CallError;
@@ -90,11 +91,33 @@ impl RangeSender for RangeTransport {
         self.store.try_read(group, request)
     }
 
-    fn try_read_at_follower(&self, group: GroupId, request: &Request) -> LocalRead {
+    fn try_read_at_follower(&self, group: GroupId, request: &Request, mark: Option<Mark>) -> LocalRead {
         if trace::current().is_some() {
             return Err(WouldWait);
         }
-        self.store.try_read_at_follower(group, request)
+        self.store.try_read_at_follower(group, request, mark)
+    }
+
+    fn mark_source(&self, group: GroupId, read: &ReadOptions) -> Option<(NodeId, u64)> {
+        let knows_marks = self.peers.network().version().is_active(Version::RELEASE_0_6);
+        self.store.mark_source(group, read).filter(|_| knows_marks)
+    }
+
+    fn await_applied(&self, group: GroupId, index: u64) -> BoxFuture<'_, bool> {
+        Box::pin(self.store.await_applied(group, index))
+    }
+
+    fn read_marked(
+        &self,
+        group: GroupId,
+        request: Request,
+        mark: Mark,
+    ) -> BoxFuture<'_, Option<Result<Response, KvError>>> {
+        let span = trace::span(trace::Kind::Request);
+        span.set_request(traced_requests::name(&request), group, self.store.node());
+        Box::pin(
+            async move { trace::scope(span.context(), self.store.read_marked(group, request, mark)).await },
+        )
     }
 
     fn send_batches(

@@ -62,6 +62,7 @@ pub(super) fn name(request: &Request) -> &'static str {
         Request::Get(_) => "Get",
         Request::Scan(_) => "Scan",
         Request::Batch(_) => "Batch",
+        Request::Mark(_) => "Mark",
         Request::Validate(_) => "Validate",
         Request::Lock(_) => "Lock",
         Request::Unlock(_) | Request::UnlockNumbers(_) => "Unlock",

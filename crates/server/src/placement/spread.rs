@@ -132,6 +132,7 @@ async fn is_empty(coordinator: &Coordinator, span: Span) -> bool {
         stale_ok: false,
         turn: None,
         begun: None,
+        marks: None,
     };
     let scan = ScanRequest { span, reverse: false, row_limit: 1, byte_limit: 0, program: None, read };
     match coordinator.sender().send(Request::Scan(scan)).await {

@@ -55,6 +55,7 @@ fn calls_of_version_4_keep_their_bytes() {
         "Load",
         "PassLocks",
         "Leave",
+        "Mark",
     ]);
     recorded.has_variants::<Response>(&[
         "Duplicate",
@@ -65,6 +66,7 @@ fn calls_of_version_4_keep_their_bytes() {
         "Announced",
         "Export",
         "Batch",
+        "Mark",
     ]);
     recorded.has_variants::<KvError>(&["Waited"]);
     recorded.has_variants::<proto::Decision>(&[]);
@@ -109,8 +111,8 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<Answer>(recorded, "answer");
 
     // As for version 4, a later variant is listed here once its sender checks the cluster version.
-    recorded.has_variants::<proto::Request>(&["ExportShards", "Load", "PassLocks", "Leave"]);
-    recorded.has_variants::<Response>(&["Duplicate"]);
+    recorded.has_variants::<proto::Request>(&["ExportShards", "Load", "PassLocks", "Leave", "Mark"]);
+    recorded.has_variants::<Response>(&["Duplicate", "Mark"]);
     recorded.has_variants::<KvError>(&[]);
     recorded.has_variants::<table_locks::Message>(&[]);
     recorded.has_variants::<table_locks::Answer>(&[]);

@@ -90,6 +90,10 @@ pass_on! {
     fn reset_rows_read(&mut self, rows_read: u64);
     fn end_dry_run(&mut self);
 
+    // Which replicas serve the next reads.
+    fn run_query(&mut self, expected_rows: u64);
+    fn pause_query(&mut self);
+
     // Reads that are not added to the usage of their tables.
     fn scan_keys(&mut self, span: Span, options: ScanOptions) -> impl Future<Output = txn::Result<Vec<Key>>>;
     fn join_colocated<'a>(&'a mut self, joins: &'a [Arc<ColocatedJoin>], byte_limit: u64)

@@ -1,0 +1,63 @@
+//! Which reads belong to a long query, and so are served by the replicas on this node (docs/internals/follower-scans.md).
+
+use std::sync::Arc;
+
+use proto::{Marks, ReadOptions};
+
+use crate::transaction::Transaction;
+use crate::view::Snapshot;
+
+base::threshold! {
+    /// A query that is expected to handle so many rows, or has read so many, reads at the followers on its own node.
+    LONG_ROWS: u64 = 8192, Count "marks.long_query_rows", drawn 0..=16;
+    /// Whether the queries of one transaction in four count as long, whatever they read.
+    IS_FORCED: bool = false, Switch "test.forced_marks", pinned false..=true;
+}
+
+/// The query of the current statement.
+#[derive(Default)]
+pub(crate) struct LongQuery {
+    /// Set while the query runs: it is long once [`Transaction::rows_read`] has reached this.
+    long_from: Option<u64>,
+    /// The rows that earlier statements have read.
+    rows_before: u64,
+    marks: Option<Arc<Marks>>,
+}
+
+impl LongQuery {
+    pub fn after(rows_before: u64) -> LongQuery {
+        LongQuery { long_from: None, rows_before, marks: None }
+    }
+
+    /// The marks, while a long query runs.
+    pub fn marks(&self) -> Option<&Marks> {
+        self.marks.as_deref().filter(|_| self.long_from.is_some())
+    }
+}
+
+impl Transaction {
+    /// Until [`Transaction::pause_query`], the reads are those of a query that neither writes nor locks, and is expected to
+    /// handle so many rows.
+    #[inline]
+    pub fn run_query(&mut self, expected_rows: u64) {
+        let rows = LONG_ROWS.get();
+        let is_long = expected_rows >= rows || (IS_FORCED.get() && self.txn.id.0.is_multiple_of(4));
+        self.query.long_from = Some(if is_long { 0 } else { self.query.rows_before.saturating_add(rows) });
+    }
+
+    /// The query has returned some rows, or has ended. It keeps its marks until the next statement.
+    #[inline]
+    pub fn pause_query(&mut self) {
+        self.query.long_from = None;
+    }
+
+    /// [`Transaction::read_options`] for a read that may be part of a long query.
+    pub(crate) fn query_options(&mut self, snapshot: Snapshot) -> ReadOptions {
+        let mut read = self.read_options(snapshot);
+        // Each check has a snapshot of its own, and would need a mark of its own.
+        if self.query.long_from.is_some_and(|rows| self.rows_read >= rows) && !self.is_checking() {
+            read.marks = Some(self.query.marks.get_or_insert_default().clone());
+        }
+        read
+    }
+}
