@@ -166,6 +166,13 @@ impl Reservation {
         Ok(())
     }
 
+    /// Whether at least half of each budget would still be free with `bytes` more. It reserves nothing.
+    pub fn is_half_free_after(&self, bytes: u64) -> bool {
+        let fits = |used: u64, bytes_max: u64| used.saturating_add(bytes) <= bytes_max / 2;
+        std::iter::successors(Some(&self.account), |account| account.0.parent.as_ref())
+            .all(|account| fits(account.used(), account.bytes_max()) && account.0.quotas.all(fits))
+    }
+
     /// Releases `bytes`, or all if fewer are reserved.
     pub fn shrink(&mut self, bytes: u64) {
         let bytes = bytes.min(self.bytes);
@@ -227,6 +234,18 @@ mod tests {
         let _held = b.reserve(50).expect("all is free again");
         b.set_quotas(Vec::new());
         assert_eq!(role.used(), 0);
+    }
+
+    #[test]
+    fn half_of_each_ancestor_and_each_quota_must_stay_free() {
+        let node = Account::root("node", 100);
+        let session = node.child("session", 80);
+        let held = session.reserve(10).expect("fits");
+        assert!(held.is_half_free_after(30) && !held.is_half_free_after(31));
+        let _other = node.reserve(20).expect("fits");
+        assert!(held.is_half_free_after(20) && !held.is_half_free_after(21));
+        session.set_quotas(vec![Quota::new("role".into(), 30)]);
+        assert!(held.is_half_free_after(5) && !held.is_half_free_after(6));
     }
 
     #[test]

@@ -31,6 +31,17 @@ pub struct PlannerSettings {
     pub merges_subqueries: bool,
     /// The cluster has several nodes, so rows and requests may cross the network.
     pub is_distributed: bool,
+    /// work_mem in bytes, if it is set.
+    pub work_mem: Option<u64>,
+    /// The memory of the node for all queries, however much of it is free.
+    pub node_bytes: u64,
+}
+
+impl PlannerSettings {
+    /// The size at which a hash table spills, unless memory is short.
+    pub fn hash_mem(&self) -> u64 {
+        self.work_mem.unwrap_or(self.node_bytes / 16)
+    }
 }
 
 impl Default for PlannerSettings {
@@ -49,6 +60,8 @@ impl Default for PlannerSettings {
             reorders_joins: true,
             merges_subqueries: true,
             is_distributed: false,
+            work_mem: None,
+            node_bytes: 2 << 30,
         }
     }
 }

@@ -63,6 +63,8 @@ pub struct StatementState {
     pub profiled_reads: ReadCounts,
     /// Memory that sorts and hashes may use before they write to disk, in bytes.
     pub work_mem: u64,
+    /// What a hash table may use instead, as long as memory is not short. It is at least `work_mem`.
+    pub hash_mem: u64,
     /// How many rows the caller needs. Operators that lock rows lock no more than that. A hint for one call.
     pub rows_wanted: u64,
     /// READ COMMITTED: after a conflict the statement would run again, because no row has left it yet.
@@ -108,6 +110,7 @@ impl StatementState {
             reads_in_batches: false,
             profiled_reads: ReadCounts::default(),
             work_mem,
+            hash_mem: work_mem,
             rows_wanted: u64::MAX,
             may_restart: false,
             substitutes: None,

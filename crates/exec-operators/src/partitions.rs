@@ -24,13 +24,16 @@ const BUFFER_BYTES: (u64, u64) = (8 << 10, 1 << 20);
 pub(super) struct Budget {
     memory: Reservation,
     work_mem: u64,
+    /// The limit until memory has once been short.
+    hash_mem: u64,
     /// How often the rows have been divided.
     pub level: u32,
 }
 
 impl Budget {
     pub fn new(cx: &Cx<'_>, level: u32) -> Budget {
-        Budget { memory: cx.state.memory.reservation(), work_mem: cx.state.work_mem, level }
+        let memory = cx.state.memory.reservation();
+        Budget { memory, work_mem: cx.state.work_mem, hash_mem: cx.state.hash_mem, level }
     }
 
     /// Lets the table have this size, even if work_mem is smaller.
@@ -40,8 +43,13 @@ impl Budget {
 
     /// Reserves memory for a table of this size. Returns whether further keys should go to partitions.
     pub fn is_exceeded_by(&mut self, bytes: u64) -> Result<bool> {
+        let held = self.memory.bytes();
+        // The other half is for the operators that cannot spill, and for the `work_mem` of the others.
+        if bytes > self.work_mem.max(held) && !self.memory.is_half_free_after(bytes - held) {
+            self.hash_mem = 0;
+        }
         self.reserve(bytes)?;
-        Ok(bytes > self.work_mem && self.level < LEVEL_MAX)
+        Ok(bytes > self.work_mem.max(self.hash_mem) && self.level < LEVEL_MAX)
     }
 
     /// Holds memory for this size from now on.

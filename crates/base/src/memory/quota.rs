@@ -70,6 +70,12 @@ impl Quotas {
         }
     }
 
+    /// Whether a test holds for the used bytes and the limit of each quota.
+    pub fn all(&self, test: impl Fn(u64, u64) -> bool) -> bool {
+        !self.is_any.load(Relaxed)
+            || self.joined.lock().quotas.iter().all(|quota| test(quota.used(), quota.bytes_max))
+    }
+
     pub fn replace(&self, quotas: Vec<Arc<Quota>>, total: &AtomicU64) {
         let mut joined = self.joined.lock();
         joined.count(0);

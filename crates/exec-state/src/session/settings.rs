@@ -375,8 +375,10 @@ fn invalid(definition: &Definition, value: &str) -> Error {
 
 // SHOW does not follow these thresholds, because the answers of a test must not depend on its draw.
 base::threshold! {
-    /// The memory of a sort or a hash table before it spills, unless `work_mem` is set.
+    /// The memory of a sort before it spills, and the least of a hash table, unless `work_mem` is set.
     WORK_MEM: u64 = 4 << 20, Bytes "spill.work_mem_bytes", drawn 512..=(64 << 10);
+    /// The most memory of a hash table on a node of any size, unless `work_mem` is set.
+    HASH_MEM_MAX: u64 = 16 << 30, Bytes "spill.hash_mem_bytes", drawn 512..=(64 << 10);
     /// The rows from which the schema of a table is changed online, unless `schema_change_online_rows` is set.
     ONLINE_ROWS: u64 = 10_000, Count "ddl.online_rows", drawn 1..=16;
 }
@@ -437,6 +439,13 @@ pub struct CachedSettings {
     pub forces_custom_plans: bool,
     /// enable_seqscan and the other settings that steer the optimiser.
     pub planner: PlannerSettings,
+}
+
+impl CachedSettings {
+    /// The size at which a hash table spills, on a node with so much memory for queries.
+    pub fn hash_mem(&self, node_bytes: u64) -> u64 {
+        PlannerSettings { node_bytes, ..self.planner }.hash_mem().min(HASH_MEM_MAX.get()).max(self.work_mem)
+    }
 }
 
 /// The settings of a session. Cheap to clone: a transaction keeps a copy of the initial state.
@@ -560,10 +569,11 @@ impl Settings {
             enforce_home_region: self.is_on("enforce_home_region"),
             read_after: self.get(READ_AFTER).and_then(|token| from_decimal(&token)),
         };
+        let work_mem = self.bytes("work_mem").filter(|_| self.is_given("work_mem"));
         self.cached = Arc::new(CachedSettings {
             rare: (rare != RareSettings::default()).then_some(rare),
             compatibility: self.compatibility(),
-            work_mem: self.bytes("work_mem").filter(|_| self.is_given("work_mem")).unwrap_or(WORK_MEM.get()),
+            work_mem: work_mem.unwrap_or(WORK_MEM.get()),
             read_only: self.is_on("default_transaction_read_only"),
             follower_reads: self.is_on("default_transaction_use_follower_reads"),
             default_isolation: self
@@ -587,7 +597,7 @@ impl Settings {
                 .and_then(|name| Encoding::named(&name))
                 .and_then(Encoding::converting),
             forces_custom_plans: self.get("plan_cache_mode").is_some_and(|mode| mode == "force_custom_plan"),
-            planner: self.planner(),
+            planner: PlannerSettings { work_mem, ..self.planner() },
         });
     }
 
@@ -609,7 +619,7 @@ impl Settings {
             partition_pruning: is_not("enable_partition_pruning", "off"),
             reorders_joins: is_not("join_collapse_limit", "1"),
             merges_subqueries: is_not("from_collapse_limit", "1"),
-            is_distributed: false,
+            ..PlannerSettings::default()
         }
     }
 

@@ -694,9 +694,13 @@ impl Session {
     /// The state for the execution of a statement.
     pub(crate) fn statement_state(&mut self, params: Arc<[Datum]>) -> Result<StatementState> {
         let session = self.statement_session();
-        let work_mem = self.shared.change_settings(|settings| settings.cached().work_mem);
+        let node_bytes = self.node.memory.bytes_max();
+        let (work_mem, hash_mem) = self
+            .shared
+            .change_settings(|settings| (settings.cached().work_mem, settings.cached().hash_mem(node_bytes)));
         let calls = Calls::new(&Languages, self.nesting.depth);
         let mut state = StatementState::new(params, session, self.memory.clone(), calls, work_mem);
+        state.hash_mem = hash_mem;
         state.work = self.transition_rows();
         state.past_source = self.past_source.clone();
         Ok(state)

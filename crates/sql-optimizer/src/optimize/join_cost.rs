@@ -25,9 +25,12 @@ const PROBE_IN_SCAN: f64 = 0.08;
 const OUTPUT: f64 = 0.5;
 /// Nested loops test a pair.
 const PAIR: f64 = 0.3;
-/// A hash table with more rows probably exceeds `work_mem`. Then each row of both sides is written and read again.
-const BUILD_ROWS_MAX: f64 = 50_000.0;
+/// The memory of a row with a few columns in a hash table.
+const BUILD_ROW_BYTES: f64 = 128.0;
+/// A hash table spills, so a row of either side is written and read again.
 const SPILL: f64 = 1.5;
+/// A hash table with more rows is not sent to the leaseholders of a cluster, and not built by one shard.
+const SENT_ROWS_MAX: f64 = 50_000.0;
 /// A smaller hash table is built at the gateway, also for a join by the distribution column.
 const SHARD_BUILD_ROWS_MIN: f64 = 1000.0;
 /// A shard returns so many joined rows to a join at the gateway. From another node it returns more, if these are at most
@@ -72,7 +75,7 @@ impl ShardWork {
         let built_rows = self.built_rows + other.built_rows + built;
         let cost = self.cost + other.cost + built * BUILD + probed * PROBE_IN_SCAN + rows * OUTPUT;
         let work = ShardWork { shards: self.shards, rows, cost, built_rows };
-        (built_rows / f64::from(self.shards) <= BUILD_ROWS_MAX).then_some(work)
+        (built_rows / f64::from(self.shards) <= SENT_ROWS_MAX).then_some(work)
     }
 
     /// The join with a table of which each shard gets a copy.
@@ -239,8 +242,10 @@ impl Planner<'_> {
     }
 
     pub(super) fn hash_join(&self, probe: Input, build: Input, rows: f64) -> Input {
-        let (ship, spills) = (self.costs.ship, build.rows > BUILD_ROWS_MAX);
-        let is_scan = probe.is_scan && !spills;
+        let ship = self.costs.ship;
+        let spills = build.rows * BUILD_ROW_BYTES > self.settings.hash_mem() as f64;
+        let is_sent = !self.settings.is_distributed || build.rows <= SENT_ROWS_MAX;
+        let is_scan = probe.is_scan && is_sent && !spills;
         let probing = if is_scan {
             // The hash table goes to the leaseholders, and only the joined rows leave them.
             let scanning = (probe.cost - probe.rows * ship).max(0.0);

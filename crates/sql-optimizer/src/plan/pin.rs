@@ -59,6 +59,8 @@ fn switches(settings: &mut PlannerSettings) -> [&mut bool; 11] {
         merges_subqueries,
         partition_pruning: _,
         is_distributed: _,
+        work_mem: _,
+        node_bytes: _,
     } = settings;
     [
         seqscan,

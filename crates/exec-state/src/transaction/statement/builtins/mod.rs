@@ -190,7 +190,7 @@ impl sql_eval::expr::Session for StatementSession {
     fn planner_settings(&self) -> datum::PlannerSettings {
         let is_distributed = self.node.gateways.get().is_some_and(|gateways| gateways.has_others());
         let chosen = self.shared.change_settings(|settings| settings.cached().planner);
-        datum::PlannerSettings { is_distributed, ..chosen }
+        datum::PlannerSettings { is_distributed, node_bytes: self.node.memory.bytes_max(), ..chosen }
     }
 
     fn semantics(&self) -> Semantics {
