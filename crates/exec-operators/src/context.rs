@@ -143,6 +143,8 @@ pub struct Profile {
     pub(crate) is_in_scan: bool,
     /// The shards whose leaseholders have run this join, window or aggregation.
     pub(crate) joined_shards: u64,
+    /// The keys of a lookup join whose rows a scan has found.
+    pub(crate) scanned_keys: u64,
 }
 
 impl Profile {

@@ -60,6 +60,7 @@ pub fn render(
             removed_by_top: profile.removed_by_top,
             is_in_scan: profile.is_in_scan,
             joined_shards: profile.joined_shards,
+            scanned_keys: profile.scanned_keys,
         })
     };
     let whole = measured.map(|(_, took, reads)| (took, reads));

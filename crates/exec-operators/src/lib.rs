@@ -201,8 +201,8 @@ fn build_node<'p>(plan: &'p Plan, top: &'p Plan) -> BoxOperator<'p> {
             );
             pacing::join(plan, left, *kind, join)
         }
-        PlanKind::LookupJoin { left, right, kind, keys, residual } => {
-            let lookup = lookup_join::Lookup { right, kind: *kind, keys, residual: residual.as_ref() };
+        PlanKind::LookupJoin { left, right, kind, keys, residual, sizes } => {
+            let lookup = lookup_join::Lookup { right, kind: *kind, keys, residual: residual.as_ref(), sizes };
             Box::new(lookup_join::LookupJoin::new(plan, (left, top), lookup))
         }
         PlanKind::Apply { input, inner, kind, bind } => {

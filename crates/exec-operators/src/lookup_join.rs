@@ -2,6 +2,12 @@
 //!
 //! Whole primary keys are read for a batch of left rows at once. Other keys are scanned page by page, so one key may
 //! have any number of rows. Their first pages are read ahead, for many left rows at once.
+//!
+//! A join with many left rows [gathers](gather) them, and may find their matches by [one scan](key_scan) instead.
+
+mod gather;
+mod key_scan;
+mod matches;
 
 use std::sync::Arc;
 
@@ -12,11 +18,14 @@ use datum::{Batch, Datum, Result, RowLayout};
 use exec_state::basics::bounds::{Preconditions, keep_filtered_shards, key_values};
 use exec_state::node::pushdown;
 use exec_state::session::counters::ScanTarget;
-use sql::plan::{JoinKind, Plan, PlanKind, Scan};
+use sql::plan::{JoinKind, LookupSizes, Plan, PlanKind, Scan};
 use sql_eval::Expr;
 use sql_eval::join::ColumnFilter;
 use txn::ScanOptions;
 
+use self::gather::Gathered;
+use self::key_scan::KeyScan;
+use self::matches::Matches;
 use super::ahead::{Window, allows_dry_runs, is_limited};
 use super::filter::filter_batch;
 use super::homes::{Access, HomeSearch};
@@ -35,6 +44,11 @@ pub(super) struct LookupJoin<'p> {
     preconditions: Preconditions<'p>,
     open: Option<Open>,
     current: Option<Current>,
+    /// The left rows so far.
+    left_rows: usize,
+    /// The estimates expect enough of them for a scan.
+    is_large: bool,
+    gathered: Option<Box<Gathered>>,
 }
 
 /// What a [`PlanKind::LookupJoin`] does for each left row.
@@ -44,6 +58,7 @@ pub(super) struct Lookup<'p> {
     pub kind: JoinKind,
     pub keys: &'p [Expr],
     pub residual: Option<&'p Expr>,
+    pub sizes: &'p LookupSizes,
 }
 
 /// A batch of left rows.
@@ -67,6 +82,8 @@ pub(super) struct Open {
     /// The scan has more rows for the current left row.
     has_more: bool,
     window: Window,
+    /// Set if a scan has found the rows of the current batch.
+    matches: Option<Box<Matches>>,
 }
 
 enum Source {
@@ -79,23 +96,28 @@ enum Source {
 impl<'p> LookupJoin<'p> {
     pub fn new(plan: &'p Plan, (left, top): (&'p Plan, &'p Plan), lookup: Lookup<'p>) -> LookupJoin<'p> {
         let (filter, left_width) = (lookup.right.filter.as_ref(), left.columns.len());
+        let is_large = gather::is_expected(lookup.sizes, left) && lookup.right.table.shard_group().is_none();
         LookupJoin {
             plan,
             top,
-            left: build_below(left, top),
+            // The joins below must not read ahead for lookups that a scan may replace.
+            left: build_below(left, if is_large { left } else { top }),
             left_width,
             lookup,
             preconditions: Preconditions::of_lookup(lookup.keys, filter, lookup.residual, left_width),
             open: None,
             current: None,
+            left_rows: 0,
+            is_large,
+            gathered: None,
         }
     }
 }
 
 impl<'p> Lookup<'p> {
     pub fn of(plan: &'p Plan) -> Option<Lookup<'p>> {
-        let PlanKind::LookupJoin { right, kind, keys, residual, .. } = &plan.kind else { return None };
-        Some(Lookup { right, kind: *kind, keys, residual: residual.as_ref() })
+        let PlanKind::LookupJoin { right, kind, keys, residual, sizes, .. } = &plan.kind else { return None };
+        Some(Lookup { right, kind: *kind, keys, residual: residual.as_ref(), sizes })
     }
 
     pub fn is_semi(&self) -> bool {
@@ -133,6 +155,7 @@ impl<'p> Lookup<'p> {
             found_bytes: 0,
             has_more: false,
             window: Window::default(),
+            matches: None,
         })
     }
 }
@@ -175,6 +198,9 @@ impl Open {
     async fn begin(&mut self, plan: &Scan, keys: &[Option<Vec<Datum>>], cx: &mut Cx<'_>) -> Result<usize> {
         self.found.clear();
         self.found_bytes = 0;
+        if self.matches.is_some() {
+            return Ok(keys.len());
+        }
         if cx.state.substitutes.as_ref().is_some_and(|substitutes| substitutes.replace(plan)) {
             self.found = Box::pin(super::recheck::looked_up(plan, keys, cx)).await?;
             return Ok(keys.len());
@@ -211,6 +237,11 @@ impl Open {
         later: &[Option<Vec<Datum>>],
         cx: &mut Cx<'_>,
     ) -> Result<Option<Arc<Batch>>> {
+        if let Some(matches) = &mut self.matches {
+            let (rows, has_more) = matches.next(key, !self.has_more, cx).await?;
+            self.has_more = has_more;
+            return Ok(Some(Arc::new(rows)));
+        }
         let (is_first, known) = (!self.has_more, self.found.get(key));
         let (Source::Index { scan, limit, options }, None) = (&mut self.source, known) else {
             return Ok(known.cloned());
@@ -259,19 +290,40 @@ fn spans_of(index: &RowLayout, key: &[Datum], options: &ScanOptions) -> Result<V
 }
 
 impl LookupJoin<'_> {
-    /// The next batch of left rows.
+    /// The next batch of left rows, with what can be read ahead for them.
+    async fn next_left(&mut self, open: &mut Open, cx: &mut Cx<'_>) -> Result<Option<Current>> {
+        if self.gathered.is_none()
+            && (self.is_large || gather::is_worthwhile(self.lookup.sizes, self.left_rows as f64))
+        {
+            let scan = KeyScan::new(self.plan, self.lookup, open, cx)?;
+            self.gathered = Some(Box::new(Gathered::new(scan, cx)));
+        }
+        let current = match self.gathered.take() {
+            Some(mut gathered) => {
+                let current = Box::pin(gathered.next(self, open, cx)).await;
+                self.gathered = Some(gathered);
+                current
+            }
+            None => self.read_left(open, cx).await,
+        };
+        let Some(current) = current? else { return Ok(None) };
+        self.left_rows += current.batch.len();
+        if !std::ptr::eq(self.plan, self.top) && open.matches.is_none() && allows_dry_runs(cx) {
+            let own = Own { plan: self.plan, open, keys: &current.keys };
+            if lookups_ahead::want(own, self.top, &current.batch, cx) {
+                cx.tx.read_ahead().await;
+            }
+        }
+        Ok(Some(current))
+    }
+
+    /// Reads a batch of left rows, and computes their keys.
     async fn read_left(&mut self, open: &mut Open, cx: &mut Cx<'_>) -> Result<Option<Current>> {
         let Some(batch) = self.left.next(cx).await? else { return Ok(None) };
         let (index, exprs) = (open.layout.row_layout(self.lookup.right.index)?, self.lookup.keys);
         let (mut keys, preconditions) = (vec![None; batch.len()], &self.preconditions);
         for (row, key) in batch.rows().zip(&mut keys) {
             *key = cx.waiting(|cx| key_values(index, exprs, preconditions, row, &cx.eval())).await?;
-        }
-        if !std::ptr::eq(self.plan, self.top) && allows_dry_runs(cx) {
-            let (own, rows) = (Own { plan: self.plan, open, keys: &keys }, &batch);
-            if lookups_ahead::want(own, self.top, rows, cx) {
-                cx.tx.read_ahead().await;
-            }
         }
         Ok(Some(Current { batch, keys, at: 0, matched: false, end: 0 }))
     }
@@ -292,6 +344,11 @@ impl LookupJoin<'_> {
             && out.len() < cx.batch_rows(self.plan.pace)
             && scanned_bytes < BATCH_BYTES.get() as u64
         {
+            if open.matches.as_ref().is_some_and(|matches| !matches.is_usable(!open.has_more, cx)) {
+                // This row begins again, with lookups.
+                (open.matches, open.has_more, current.end) = (None, false, current.at);
+                break;
+            }
             let left = current.batch.row(current.at);
             let rows = match &current.keys[current.at] {
                 Some(key) => open.rows(self.lookup.right, key, &current.keys[current.at + 1..], cx).await?,
@@ -354,7 +411,7 @@ impl Operator for LookupJoin<'_> {
             let out = loop {
                 let current = match self.current.take() {
                     Some(current) if current.at < current.batch.len() => Some(current),
-                    _ => self.read_left(&mut open, cx).await?,
+                    _ => self.next_left(&mut open, cx).await?,
                 };
                 let Some(mut current) = current else { break None };
                 let out = self.join(&mut open, &mut current, cx).await?;

@@ -28,6 +28,7 @@ use sql_eval::join::{ColumnFilter, JoinTable, KeyFilter};
 use sql_eval::program::{FAN_OUT_MAX, Output, Probe, ProbeKind, Ranking, STEPS_MAX, Step, TopN};
 
 use self::pages::Pages;
+pub(super) use self::pages::page_bytes;
 use super::key_filters::{key_column, narrow_spans};
 use super::partitions::Budget;
 use super::{BoxOperator, Cx, node_id, shards};

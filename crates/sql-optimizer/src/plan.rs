@@ -6,6 +6,7 @@
 
 mod identity;
 mod key_search;
+mod lookup_sizes;
 mod pace;
 mod pin;
 mod regions;
@@ -26,6 +27,7 @@ pub(crate) use self::identity::{
     index_signature, indexes_like, path_signature, plan_id, signatures_searched,
 };
 pub use self::key_search::{KeySearch, KeySource};
+pub use self::lookup_sizes::{Demand, LookupSizes};
 pub use self::pace::Pace;
 pub use self::pin::{Pin, PinnedRead, Pinning};
 pub(crate) use self::shards::plain_distribution_column;
@@ -486,6 +488,8 @@ pub enum PlanKind {
         keys: Vec<Expr>,
         /// Over both rows.
         residual: Option<Expr>,
+        /// For the choice between lookups and a scan.
+        sizes: LookupSizes,
     },
     /// A subquery for each row: `bind` are (input column, register). With no `bind` the inner plan runs once.
     Apply { input: Box<Plan>, inner: Box<Plan>, kind: ApplyKind, bind: Vec<(usize, u32)> },

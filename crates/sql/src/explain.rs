@@ -41,6 +41,8 @@ pub struct Actual {
     pub is_in_scan: bool,
     /// The shards whose leaseholders have run this join, in total.
     pub joined_shards: u64,
+    /// The keys of a lookup join whose rows a scan has found, in total.
+    pub scanned_keys: u64,
 }
 
 /// What the reads of a node or of a statement have cost, in total over all loops.
@@ -226,6 +228,9 @@ impl Output<'_> {
                     let is_join = matches!(plan.kind, crate::plan::PlanKind::HashJoin { .. });
                     let name = if is_join { "Joined In Shards" } else { "Computed In Shards" };
                     out.push((name.to_owned(), Value::Number(actual.joined_shards as f64)));
+                }
+                if actual.scanned_keys > 0 {
+                    out.push(("Keys Found by Scan".to_owned(), Value::Number(actual.scanned_keys as f64)));
                 }
                 if actual.is_in_scan {
                     out.push(("Evaluated In".to_owned(), Value::Text("scan".to_owned())));

@@ -47,6 +47,8 @@ base::planted_bugs! {
     RefusedIsAbsent,
     /// Against RA6: the first table of a colocated join stays out of the read set.
     ColocatedJoinForgetsRead,
+    /// Against CC7: the keys whose rows a scan has found stay out of the read set.
+    KeyScanNotRead,
     /// Against T3: intents are resolved before the record says COMMITTED.
     ResolveUnrecorded,
     /// Against A6: an open commit ignores its promises.

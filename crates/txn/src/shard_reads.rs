@@ -131,7 +131,7 @@ impl Transaction {
         Some(page.examined)
     }
 
-    fn has_only_stored_rows(&self, span: &Span) -> bool {
+    pub(crate) fn has_only_stored_rows(&self, span: &Span) -> bool {
         self.deferred.is_empty() && !self.buffer.touches(span)
     }
 }

@@ -33,6 +33,12 @@ base::threshold! {
     LONG_SPANS: usize = 16, Count "pushdown.parallel_shards", drawn 1..=4;
 }
 
+/// The size of a page of a large scan.
+pub(crate) fn page_bytes(cx: &Cx<'_>) -> u64 {
+    let bytes = cx.state.work_mem.clamp(PAGE_BYTES.0, PAGE_BYTES.1);
+    if cx.state.memory.reserve(bytes).is_ok() { bytes } else { PAGE_BYTES.0 }
+}
+
 pub(super) struct Pages {
     options: ScanOptions,
     spans: std::vec::IntoIter<Span>,
@@ -82,14 +88,12 @@ impl Pages {
         if is_parallel {
             spans.sort_by_key(|span| shards::scattered(shards::shard_of(&span.start)));
         }
-        let page_bytes = cx.state.work_mem.clamp(PAGE_BYTES.0, PAGE_BYTES.1);
-        let has_room = cx.state.memory.reserve(page_bytes).is_ok();
         let few = (wanted <= BATCH_ROWS.get() as u64).then_some(wanted.max(FIRST_ROWS_MIN.get()));
         let options = ScanOptions {
             reverse,
             // A leaseholder reads with one thread under any row limit.
             row_limit: if is_serial(cx) { u64::MAX } else { 0 },
-            byte_limit: if has_room { page_bytes } else { PAGE_BYTES.0 },
+            byte_limit: page_bytes(cx),
             first_rows: pipeline.first_rows.or(few).unwrap_or(0),
             program: Some(Arc::new(Program { layout, filter, output })),
             plain: true,

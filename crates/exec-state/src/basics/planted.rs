@@ -33,6 +33,8 @@ base::planted_bugs! {
     SearchAheadIgnoresWrites,
     /// A scan of several shards leaves out its last span.
     ScanSkipsShard,
+    /// Against CC7: a scan for the keys of a secondary index returns their rows in the order of the table.
+    KeyScanInTableOrder,
     /// Against MR2: a new region is published before its ranges are there.
     WriteBeforePlaced,
     /// Against MR9: a lookup that finds nothing in the gateway's region asks no other one.

@@ -17,6 +17,7 @@ pub mod hot_rows;
 pub mod idempotency;
 pub(crate) mod incident_budgets;
 pub mod jobs;
+pub mod key_scan_costs;
 mod layout_cache;
 pub mod login;
 mod metrics;
@@ -198,6 +199,7 @@ pub struct Node {
     pub(crate) cluster_settings: cluster_settings::ClusterSettings,
     pub(crate) plan_pins: plan_pins::PlanPins,
     pub layouts: LayoutCache,
+    pub key_scan_costs: key_scan_costs::KeyScanCosts,
     pub(crate) last_zones: parking_lot::Mutex<Option<zones::LastZones>>,
     /// The plans that sessions keep without being asked. They take no memory from queries.
     pub cached_statements: Account,
@@ -394,6 +396,7 @@ impl Node {
             garbage: tokio::sync::Notify::new(),
             older_definitions: tokio::sync::Notify::new(),
             analyses: Default::default(),
+            key_scan_costs: Default::default(),
             catalog_due: Mutex::default(),
             rowids: AtomicU64::new(0),
             unasked_conflicts: Mutex::default(),

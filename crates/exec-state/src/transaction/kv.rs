@@ -21,8 +21,8 @@ use std::sync::atomic::Ordering;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use datum::{Error, Result};
-use proto::{LockOptions, LockPurpose, ScanRows};
-use txn::{OwnWrites, Read, RestartPoint, Savepoint, ScanOptions, ScanStream};
+use proto::{LockOptions, LockPurpose, ScanResponse, ScanRows};
+use txn::{OwnWrites, Read, RestartPoint, Savepoint, ScanOptions, ScanStream, UnrecordedRead};
 
 pub(crate) use self::postponed::Postponed;
 pub use self::postponed::{CheckOrigin, CheckScope, Constraint, SuspendedScope, TrySize};
@@ -152,6 +152,19 @@ impl Tx {
         let page = after_wait(page, scan.lock())?;
         self.check_shown_timestamp(before_ts, scan.lock())?;
         Ok(page)
+    }
+
+    /// See [`txn::Transaction::scan_unrecorded`].
+    pub async fn scan_unrecorded(
+        &mut self,
+        read: UnrecordedRead,
+        span: Span,
+        options: &ScanOptions,
+    ) -> Option<ScanResponse> {
+        let start = span.start.clone();
+        let page = self.txn.scan_unrecorded(read, span, options).await?;
+        self.usage.read(&start, page.examined.max(1));
+        Some(page)
     }
 
     /// See [`txn::Transaction::pass_if_empty`].

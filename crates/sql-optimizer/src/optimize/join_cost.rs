@@ -14,7 +14,7 @@ use super::sargs::narrow;
 use super::special_indexes::SpecialIndexes;
 use super::tree_scan::{identity_columns, scan_and_filter};
 use crate::logical::{ColId, Rel, split_and};
-use crate::plan::{ANSWER_TO_TABLES, JoinKind, index_signature};
+use crate::plan::{ANSWER_TO_TABLES, Demand, JoinKind, LookupSizes, index_signature};
 
 /// A row is put into a hash table.
 const BUILD: f64 = 1.5;
@@ -43,6 +43,8 @@ const TURN: f64 = 3000.0;
 const OPEN: f64 = 4.0;
 /// The first row of a lookup.
 const FIRST_ROW: f64 = 5.0;
+/// What a lookup by a prefix costs more than one by a primary key. It matters only beside a scan of cached columns.
+const SEEK: f64 = 6.0;
 /// A scan of a queue for the jobs that SKIP LOCKED has chosen conflicts with all other workers. So it counts as this
 /// many scans.
 const QUEUE_SCAN: f64 = 100.0;
@@ -332,6 +334,28 @@ impl Planner<'_> {
             lookup.cost.each = each.min(self.costs.lookup + FIRST_ROW);
         }
         Some(lookup)
+    }
+
+    /// The estimates that go into the plan of a join with this lookup in `table`.
+    pub(super) fn lookup_sizes(
+        &self,
+        table: &TableDescriptor,
+        lookup: &Lookup<'_>,
+        kind: JoinKind,
+    ) -> LookupSizes {
+        let is_point = lookup.path.is_one_row && layout::is_primary_index(table, lookup.path.index);
+        let each = match kind {
+            // The first row may decide.
+            JoinKind::Semi | JoinKind::Anti => lookup.cost.each.min(self.costs.lookup + FIRST_ROW),
+            _ => lookup.cost.each,
+        };
+        let statistics = self.catalog.statistics(table.id);
+        LookupSizes {
+            table_rows: statistics.map_or(LookupSizes::UNKNOWN, |known| known.rows.max(1.0) as f32),
+            key_rows: lookup.path.matched.max(1.0) as f32,
+            lookup_cost: (if is_point { each } else { each + SEEK }) as f32,
+            demand: Demand::Unknown,
+        }
     }
 
     /// About what the rows of a tree cost in which these columns have given values. `None` if no index finds them.

@@ -381,6 +381,7 @@ impl Lowering<'_, '_> {
             keys: self.exprs(&bounds.eq, &positions(&outer.cols))?,
             left: Box::new(outer.plan),
             right: Box::new(scan),
+            sizes: self.planner.lookup_sizes(table, lookup, kind),
             kind,
         };
         Ok(Subplan { sorted: outer.sorted, ..self.done(kind, cols, rows, cost) })

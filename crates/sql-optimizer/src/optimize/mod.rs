@@ -376,6 +376,8 @@ fn apply_rules(
     query.id = plan_id(&query);
     if planner.has_effects {
         query.set_paces(&planner.acting_ctes);
+    } else if planner.combines_rows && !writes && settings.hashjoin && settings.seqscan {
+        query.set_demands();
     }
     Ok(query)
 }

@@ -199,7 +199,7 @@ fn sees_effects(plan: &Plan) -> bool {
 }
 
 /// The expressions that a node evaluates for its rows. Those of a write are left out: it always runs to its end.
-fn exprs(plan: &Plan) -> Vec<&Expr> {
+pub(super) fn exprs(plan: &Plan) -> Vec<&Expr> {
     use PlanKind as K;
     match &plan.kind {
         K::Values(rows) => rows.iter().flatten().collect(),

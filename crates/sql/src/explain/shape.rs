@@ -347,7 +347,7 @@ impl<'p> Shape<'p> {
             PlanKind::HashJoin { left, right, kind, left_keys, right_keys, residual } => {
                 self.hash_join(plan, left, right, *kind, (left_keys, right_keys), residual.as_ref())
             }
-            PlanKind::LookupJoin { left, right, kind, keys, residual } => {
+            PlanKind::LookupJoin { left, right, kind, keys, residual, .. } => {
                 self.lookup(plan, left, right, *kind, keys, residual.as_ref())
             }
             PlanKind::Apply { input, inner, kind, bind } => self.apply(plan, input, inner, kind, bind),

@@ -107,6 +107,7 @@ pass_on! {
 
     // What the commit validates.
     fn add_read(&mut self, span: Span);
+    fn record_used(&mut self, span: Span);
     fn assume_absent(&mut self, key: &Key) -> bool;
     fn forget_guards(&mut self, mark: GuardMark);
     fn guard_all_reads(&mut self);
