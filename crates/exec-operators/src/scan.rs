@@ -328,8 +328,8 @@ impl Open {
             && open.residual.is_none()
             && let Some(program) = &mut open.program
         {
-            let skips = cx.node.stores_values_apart();
-            crate::dml::key_columns::omit_others(Arc::make_mut(program), &open.layout, &plan.carried, skips);
+            let carried: &[usize] = if cx.node.stores_values_apart() { &plan.carried } else { &[] };
+            crate::dml::key_columns::omit_others(Arc::make_mut(program), &open.layout, carried);
         }
         open.target = target;
         open.restart(spans, limit, first_rows);

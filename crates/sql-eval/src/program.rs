@@ -68,25 +68,6 @@ impl Output {
     /// With this share, [`Output::Sample`] has all rows.
     pub const SHARE_OF_ALL: u32 = u32::MAX;
 
-    /// An output that is NULL, but fails at a reference in this column. Nodes of all releases can evaluate it.
-    pub fn mention(ordinal: u32, ty: datum::Type) -> Expr {
-        let never = Expr::Const(Datum::Bool(false), datum::Type::Bool);
-        Expr::Case { whens: vec![(never, Expr::Column(ordinal, ty))], otherwise: None, ty }
-    }
-
-    /// Replaces each [`Output::mention`] of one of these columns with the column itself.
-    pub fn reveal(&mut self, ordinals: &[usize]) {
-        let Output::Rows(outputs) = self else { return };
-        for output in outputs {
-            if let Expr::Case { whens, otherwise: None, .. } = &*output
-                && let [(Expr::Const(Datum::Bool(false), _), Expr::Column(ordinal, ty))] = whens.as_slice()
-                && ordinals.contains(&(*ordinal as usize))
-            {
-                *output = Expr::Column(*ordinal, *ty);
-            }
-        }
-    }
-
     /// What comes out in the end: rows or partial states.
     pub fn after_joins(&self) -> &Output {
         if let Output::Joined(joins) = self { &joins.output } else { self }

@@ -13,15 +13,14 @@ use sql_eval::{Expr, Program};
 /// Makes the program of a scan of the primary index return NULL for all other columns. So they are not decoded either.
 ///
 /// Of a column that may lie apart, it returns the whole value. At the positions `carried` it returns only a reference,
-/// and NULL for a value inside of the row. With `skips`, which needs cluster version 9, it does not decode such a value.
-pub(crate) fn omit_others(program: &mut Program, layout: &TableLayout, carried: &[usize], skips: bool) {
+/// and NULL for a value inside of the row. That needs cluster version 9.
+pub(crate) fn omit_others(program: &mut Program, layout: &TableLayout, carried: &[usize]) {
     let Output::Rows(outputs) = &mut program.output else { return };
     let needed = key_columns(layout);
     for output in outputs.iter_mut() {
         match *output {
-            Expr::Column(ordinal, ty) if carried.contains(&(ordinal as usize)) => {
-                *output =
-                    if skips { Expr::Column(ordinal, Type::Void) } else { Output::mention(ordinal, ty) };
+            Expr::Column(ordinal, _) if carried.contains(&(ordinal as usize)) => {
+                *output = Expr::Column(ordinal, Type::Void);
             }
             Expr::Column(ordinal, ty)
                 if !needed.contains(&ordinal) && !layout.apart.contains(&(ordinal as usize)) =>
@@ -31,7 +30,7 @@ pub(crate) fn omit_others(program: &mut Program, layout: &TableLayout, carried: 
             _ => {}
         }
     }
-    if skips && !carried.is_empty() {
+    if !carried.is_empty() {
         let columns = Arc::make_mut(&mut program.layout).value.iter_mut();
         for column in columns.filter(|column| carried.contains(&(column.ordinal as usize))) {
             (column.ty, column.missing) = (Type::Void, Datum::Null);

@@ -92,22 +92,23 @@ mod tests {
     }
 
     #[test]
-    fn a_mention_gives_null_for_a_value_and_fails_at_a_reference() {
+    fn a_void_column_gives_null_for_a_value_and_fails_at_a_reference() {
         let row = [Datum::Bool(true), Datum::text("x".repeat(apart::BYTES_MIN.get()))];
         let whole = layout().encode_value(&row).unwrap();
         let (short, _) = apart::split(&whole, |_| true).unwrap().unwrap();
-        let run = |output: &Output, value: &[u8]| -> datum::Result<Datum> {
-            let program = Program { layout: Arc::new(layout()), filter: None, output: output.clone() };
-            let mut runner = ProgramRunner::new(Arc::new(program))?;
+        let mut layout = layout();
+        layout.value[1].ty = Type::Void;
+        let output = Output::Rows(vec![Expr::Column(1, Type::Void)]);
+        let program = Arc::new(Program { layout: Arc::new(layout), filter: None, output });
+        let run = |value: &[u8]| -> datum::Result<Datum> {
+            let mut runner = ProgramRunner::new(program.clone())?;
             runner.push(&[], value)?;
             Ok(runner.finish()?.row(0)[0].clone())
         };
-        let mut output = Output::Rows(vec![Output::mention(1, Type::Text)]);
-        assert!(run(&output, &whole).unwrap().is_null());
-        assert!(apart::is_not_fetched(&run(&output, &short).unwrap_err()));
-        output.reveal(&[1]);
+        assert!(run(&whole).unwrap().is_null());
+        assert!(apart::is_not_fetched(&run(&short).unwrap_err()));
         let carried = apart::join(&short, |_, _| apart::Part::Carried).unwrap();
-        assert!(matches!(run(&output, &carried), Ok(Datum::Apart(_))));
+        assert!(matches!(run(&carried), Ok(Datum::Apart(_))));
     }
 
     #[test]

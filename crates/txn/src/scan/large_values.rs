@@ -54,10 +54,8 @@ impl ValueScan {
             filter: program.filter.clone(),
             output: Output::Sample(Output::SHARE_OF_ALL),
         };
-        let mut here = Program::clone(program);
-        here.output.reveal(carried);
         Ok(ValueScan {
-            program: Arc::new(here),
+            program: program.clone(),
             stored_rows: Arc::new(stored_rows),
             wanted: WantedValues::of_program(program, carried).map_err(Error::User)?,
         })
