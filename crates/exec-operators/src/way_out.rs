@@ -5,10 +5,9 @@
 
 use std::sync::Arc;
 
-use datum::{Batch, Datum, Error, Result, Type};
+use datum::{Batch, Datum, Error, Result};
 use sql::plan::{self, Plan, Scan};
-use sql_eval::program::Output;
-use sql_eval::{Expr, Program};
+use sql_eval::Program;
 
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
 
@@ -128,11 +127,9 @@ impl Watch {
     ) -> Option<Box<Watch>> {
         let (allowed, expected, program) = (rows_allowed(scan, cx)?, scan.early_end?.passed, program?);
         let mut watch = Watch { scan: address(scan), passed: 0, masked_width: None };
-        if let (Some(filter), Output::Rows(columns)) = (&program.filter, &program.output) {
-            watch.masked_width = Some(columns.len());
-            let whens = vec![(filter.clone(), Expr::Row(columns.clone(), None))];
-            let output = Output::Rows(vec![Expr::Case { whens, otherwise: None, ty: Type::Record }]);
-            *program = Arc::new(Program { layout: program.layout.clone(), filter: None, output });
+        if let Some(masked) = program.masked() {
+            watch.masked_width = Some(program.output.width());
+            *program = Arc::new(masked);
             *first_rows = allowed.min(2 * expected as u64).max(*first_rows);
         }
         Some(Box::new(watch))

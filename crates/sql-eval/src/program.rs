@@ -39,6 +39,25 @@ pub struct Program {
     pub output: Output,
 }
 
+impl Program {
+    /// The same with an output for each row: a record of its columns, or NULL if it fails the filter. `None` without a
+    /// filter, or with another output than rows.
+    pub fn masked(&self) -> Option<Program> {
+        let (Some(filter), Output::Rows(columns)) = (&self.filter, &self.output) else { return None };
+        let whens = vec![(filter.clone(), Expr::Row(columns.clone(), None))];
+        let output = Output::Rows(vec![Expr::Case { whens, otherwise: None, ty: datum::Type::Record }]);
+        Some(Program { layout: self.layout.clone(), filter: None, output })
+    }
+
+    /// The condition without which its output needs nothing of a row, as after [`Program::masked`].
+    pub fn mask(&self) -> Option<&Expr> {
+        let (None, Output::Rows(columns)) = (&self.filter, &self.output) else { return None };
+        let [Expr::Case { whens, otherwise: None, .. }] = columns.as_slice() else { return None };
+        let [(filter, _)] = whens.as_slice() else { return None };
+        Some(filter)
+    }
+}
+
 /// The output of a [`Program`].
 #[derive(Clone, Debug)]
 pub enum Output {

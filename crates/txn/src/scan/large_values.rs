@@ -61,15 +61,11 @@ impl ValueScan {
         })
     }
 
-    /// A program that must count all rows has its filter in its output, as `CASE WHEN filter THEN … END`. That does not
-    /// look at the large values of the rows that fail the filter early, so these only get their references.
+    /// A [masked](Program::masked) program does not look at the large values of the rows that fail its mask early, so
+    /// these only get their references.
     fn carry_masked_rows(&self, rows: &mut [(Key, Bytes)]) -> Result<(), Error> {
-        let Program { layout, filter: None, output: Output::Rows(columns) } = &*self.program else {
-            return Ok(());
-        };
-        let [Expr::Case { whens, otherwise: None, .. }] = columns.as_slice() else { return Ok(()) };
-        let [(filter, _)] = whens.as_slice() else { return Ok(()) };
-        let mut precheck = Precheck::new(layout, Some(filter));
+        let Some(mask) = self.program.mask() else { return Ok(()) };
+        let mut precheck = Precheck::new(&self.program.layout, Some(mask));
         for (key, value) in rows {
             if apart::has_references(value) && !precheck.may_pass(key.as_bytes(), value, &EvalContext::none())
             {
