@@ -193,7 +193,7 @@ pub enum Part<'a> {
 /// A row for its decoder. `part` is called for each of its [`references`], in their order.
 ///
 /// # Errors
-/// XX001 if a value is [not that of its reference](is_mismatch).
+/// XX001 if a value is missing or not that of its reference. If [`references`] can read the row, it has no other.
 pub fn join<'a>(value: &[u8], mut part: impl FnMut(u32, Reference) -> Part<'a>) -> Result<Vec<u8>> {
     let (head, entries) = entries(value).map_err(unreadable_value)?;
     let mut out = [&[FORMAT_VERSION][..], head].concat();
@@ -261,14 +261,9 @@ pub fn not_fetched() -> Error {
     Error::internal(NOT_FETCHED)
 }
 
-/// Whether it is [`not_fetched`].
+/// Whether it is [`not_fetched`]. A leaseholder sends only the fields of an error, so these must never change.
 pub fn is_not_fetched(error: &Error) -> bool {
     error.code() == sqlstate::INTERNAL_ERROR && error.fields().message == NOT_FETCHED
-}
-
-/// Whether [`join`] has failed because a value was missing or another one.
-pub fn is_mismatch(error: &Error) -> bool {
-    error.code() == sqlstate::DATA_CORRUPTED && error.fields().message == MISMATCH
 }
 
 /// The entry of a value column.
@@ -359,11 +354,13 @@ mod tests {
         assert_eq!((references(&short).unwrap(), whole_len(&short).unwrap()), (expected, whole.len()));
         let value_of = |id: u32| values.iter().find(|it| it.0 == id).map(|it| &it.1[..]);
         assert_eq!(join(&short, |id, _| Part::Fetched(value_of(id))).unwrap(), whole);
-        assert!(is_mismatch(&join(&short, |_, _| Part::Fetched(value_of(1))).unwrap_err()));
+        for wrong in [value_of(1), None] {
+            let error = join(&short, |_, _| Part::Fetched(wrong)).unwrap_err();
+            assert_eq!(error.code(), sqlstate::DATA_CORRUPTED);
+        }
         assert_eq!(join_from(&short, &whole).unwrap(), whole);
         assert_eq!(join_from(&short, &short).unwrap(), short);
         assert_eq!(referenced_bytes(&short), values.iter().map(|it| it.1.len() as u64).sum::<u64>());
-        assert!(is_mismatch(&join(&short, |_, _| Part::Fetched(None)).unwrap_err()));
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Errors for violated constraints, with PostgreSQL's wording. They show only values that the user may read.
 
+use std::fmt;
+
 use catalog::{ColumnId, IndexDescriptor, IndexKeyKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings};
@@ -31,18 +33,29 @@ pub fn with_failing_row(error: Error, table: &TableDescriptor, row: &[Datum], cx
             None => text,
         });
     }
-    match names.len() {
-        shown if shown == all.len() => error.detail(format!("Failing row contains ({}).", values.join(", "))),
-        0 => error,
-        _ => error.detail(format!("Failing row contains ({}) = ({}).", names.join(", "), values.join(", "))),
+    let detail = match names.len() {
+        shown if shown == all.len() => format!("Failing row contains ({}).", values.join(", ")),
+        0 => return error,
+        _ => format!("Failing row contains ({}) = ({}).", names.join(", "), values.join(", ")),
+    };
+    error.detail(detail).caused_by(FailingRow)
+}
+
+/// The cause of an error whose detail shows a row.
+#[derive(Debug)]
+struct FailingRow;
+
+impl fmt::Display for FailingRow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a row violates a constraint")
     }
 }
 
+impl std::error::Error for FailingRow {}
+
 /// Whether an error has the detail of [`with_failing_row`], and does not come from a routine.
 pub(super) fn has_failing_row(error: &Error) -> bool {
-    let fields = error.fields();
-    fields.context.is_none()
-        && fields.detail.as_ref().is_some_and(|it| it.starts_with("Failing row contains"))
+    error.fields().context.is_none() && error.cause_as::<FailingRow>().is_some()
 }
 
 /// The error 23502.
