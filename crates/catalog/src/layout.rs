@@ -18,7 +18,7 @@ use crate::{ColumnId, IndexDescriptor, IndexId, IndexKey, IndexKeyKind, TableDes
 /// First byte of system keys.
 pub const SYSTEM_PREFIX: u8 = 0x02;
 /// First byte of user tables' keys.
-pub const TABLE_PREFIX: u8 = 0x03;
+pub const TABLE_PREFIX: u8 = datum::apart::UNSHARDED_KEY_BYTE;
 /// First byte of their keys in shards.
 pub const SHARD_PREFIX: u8 = Shards::FIRST_KEY_BYTE;
 

@@ -12,7 +12,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result, apart};
 use exec_state::node::Node;
 use parking_lot::Mutex;
-use txn::{ExportOptions, ExportStream, ExportedVersion, OwnWrites, Read, ScanOptions};
+use txn::{ExportOptions, ExportStream, ExportedVersion, ScanOptions};
 
 use crate::metrics::Metrics;
 use crate::table::Table;
@@ -118,15 +118,9 @@ impl History {
         rows: &mut [(Key, Bytes)],
         at: Timestamp,
     ) -> Result<()> {
-        if !has_references(rows) {
-            return Ok(());
-        }
         loop {
-            let read = async {
-                let mut txn = self.node.coordinator.read_at(at).await?;
-                txn.fetch_values(rows, &table.all_values, Read::Untracked(OwnWrites::All)).await
-            };
-            if self.outcome(read.await).await?.is_some() {
+            let fetched = self.node.coordinator.fetch_past_values(rows, &table.all_values, at).await;
+            if self.outcome(fetched).await?.is_some() {
                 return Ok(());
             }
         }

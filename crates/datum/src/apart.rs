@@ -29,7 +29,7 @@ base::threshold! {
 pub const FIRST_INDEX: u32 = 1 << 30;
 
 /// The first byte of the keys of tables outside of shards.
-const UNSHARDED_KEY_BYTE: u8 = 0x03;
+pub const UNSHARDED_KEY_BYTE: u8 = 0x03;
 
 pub(crate) const NOT_FETCHED: &str = "a large value was not fetched with its row";
 const MISMATCH: &str = "a large value is missing or does not belong to its row";
@@ -172,11 +172,14 @@ pub fn referenced_bytes(value: &[u8]) -> u64 {
     references(value).unwrap_or_default().iter().fold(0_u64, |sum, (_, it)| sum.saturating_add(it.len))
 }
 
-/// The size of a row with its large values inside.
-pub fn whole_len(value: &[u8]) -> Result<usize> {
+/// The size of a row with its large values inside. Damage is left to its decoder.
+pub fn whole_len(value: &[u8]) -> usize {
     // A stored value begins with a header of one byte.
     let growth = |reference: Reference| (reference.len as usize).saturating_sub(1 + size_of::<Reference>());
-    Ok(references(value)?.into_iter().fold(value.len(), |len, (_, it)| len.saturating_add(growth(it))))
+    references(value)
+        .unwrap_or_default()
+        .into_iter()
+        .fold(value.len(), |len, (_, it)| len.saturating_add(growth(it)))
 }
 
 /// What [`join`] does with a reference.
@@ -254,6 +257,17 @@ pub fn split(
         }
     }
     Ok((!values.is_empty()).then_some((out, values)))
+}
+
+/// [`split`] for the row with this key. Returns the row to store, and the values with their keys.
+pub fn divide(
+    row_key: &Key,
+    value: Bytes,
+    may_lie_apart: impl Fn(u32) -> bool,
+) -> Result<(Bytes, Vec<(Key, Bytes)>)> {
+    let Some((row, values)) = split(&value, may_lie_apart)? else { return Ok((value, Vec::new())) };
+    let with_key = |(column, stored): (u32, Bytes)| (key(row_key.as_bytes(), column), stored);
+    Ok((Bytes::from(row), values.into_iter().map(with_key).collect()))
 }
 
 /// The error of a decoder that meets a reference.
@@ -351,7 +365,7 @@ mod tests {
         assert_eq!((short.len(), &short[..3]), (2 + 17 + 2 + 18, &[2_u8, 0, 14][..]));
         assert_eq!(values[0].1, stored(&row()[0]));
         let expected: Vec<_> = values.iter().map(|(id, value)| (*id, Reference::of(value))).collect();
-        assert_eq!((references(&short).unwrap(), whole_len(&short).unwrap()), (expected, whole.len()));
+        assert_eq!((references(&short).unwrap(), whole_len(&short)), (expected, whole.len()));
         let value_of = |id: u32| values.iter().find(|it| it.0 == id).map(|it| &it.1[..]);
         assert_eq!(join(&short, |id, _| Part::Fetched(value_of(id))).unwrap(), whole);
         for wrong in [value_of(1), None] {

@@ -1,29 +1,14 @@
-//! The values that lie [apart](datum::apart): a step fetches those of its source, and a rewrite stores its own.
+//! [`Divider`]: a rewrite stores large values [apart](datum::apart) again.
 //!
-//! In between, rows are whole. A rewrite divides a row only when it writes it, so a row and its values always change
-//! together (LV1).
+//! A step fetches those of its source, so its rows are whole. A rewrite divides a row only when it writes it, so a row and its
+//! values always change together (LV1).
 
-use base::{Key, Timestamp};
+use base::Key;
 use bytes::Bytes;
 use catalog::{ColumnId, KeyOwner};
 use datum::{Result, apart};
-use exec_state::node::Node;
 use exec_state::session::builds::records::Step;
-use txn::{Entries, OwnWrites, Read, WantedValues};
-
-/// Replaces the references in rows that were read at this timestamp (LV3).
-pub(super) async fn fetch(
-    node: &Node,
-    rows: &mut [(Key, Bytes)],
-    wanted: &WantedValues,
-    read_ts: Timestamp,
-) -> Result<()> {
-    if rows.iter().any(|(_, value)| apart::has_references(value)) {
-        let mut txn = node.coordinator.read_at(read_ts).await?;
-        txn.fetch_values(rows, wanted, Read::Untracked(OwnWrites::All)).await?;
-    }
-    Ok(())
-}
+use txn::Entries;
 
 /// Takes the large values out of the rows that a step writes.
 pub(super) struct Divider {
@@ -39,9 +24,11 @@ impl Divider {
 
     /// What to store for a whole row or an entry.
     pub fn divide(&self, key: Key, value: Bytes) -> Result<Vec<(Key, Bytes)>> {
-        let Some((row, values)) = self.split(&value)? else { return Ok(vec![(key, value)]) };
-        let mut stored = vec![(key.clone(), Bytes::from(row))];
-        stored.extend(values.into_iter().map(|(column, value)| (apart::key(key.as_bytes(), column), value)));
+        if self.columns.is_empty() {
+            return Ok(vec![(key, value)]);
+        }
+        let (row, mut stored) = apart::divide(&key, value, |column| self.columns.contains(&column))?;
+        stored.insert(0, (key, row));
         Ok(stored)
     }
 
@@ -52,7 +39,7 @@ impl Divider {
         }
         let mut stored = Entries::default();
         for (key, value) in entries.iter() {
-            let Some((row, values)) = self.split(value)? else {
+            let Some((row, values)) = apart::split(value, |column| self.columns.contains(&column))? else {
                 stored.push(key, value);
                 continue;
             };
@@ -62,12 +49,5 @@ impl Divider {
             }
         }
         Ok(stored)
-    }
-
-    fn split(&self, value: &[u8]) -> Result<Option<(Vec<u8>, Vec<(ColumnId, Bytes)>)>> {
-        if self.columns.is_empty() {
-            return Ok(None);
-        }
-        apart::split(value, |column| self.columns.contains(&column))
     }
 }

@@ -10,7 +10,7 @@
 //! |---|---|
 //! | `context.rs`, `portable.rs` | a statement's catalog, settings and expressions, at any node |
 //! | `task.rs`, `row_mapper.rs`, `converter.rs`, `checks.rs` | what a step does with rows |
-//! | `large_values.rs` | fetches the large values of rows, and stores those of a rewrite |
+//! | `large_values.rs` | stores the large values of a rewrite |
 //! | `stages.rs`, `pieces.rs` | the copy: the job's runner, and its pieces |
 //! | `spread.rs`, `target_writer.rs` | ranges for the new keys, and their way there |
 //! | `rounds.rs` | applies the changes of writers |
@@ -96,7 +96,7 @@ pub async fn count_rows(tx: &mut Tx, table: &TableDescriptor, most: u64) -> Resu
         while found < most {
             let Some(ScanRows::Raw(rows)) = tx.next_page(&mut scan).await? else { break };
             for (_, value) in &rows {
-                found += 1 + apart::referenced_bytes(value).saturating_add(value.len() as u64) / ROW_BYTES;
+                found += 1 + apart::whole_len(value) as u64 / ROW_BYTES;
             }
         }
     }

@@ -22,7 +22,7 @@ use txn::{ScanOptions, WantedValues};
 use super::checks::{self, ForeignKeyCheck};
 use super::context::{BuildContext, View};
 use super::converter::Converter;
-use super::{RowMapper, large_values, portable};
+use super::{RowMapper, portable};
 
 base::threshold! {
     /// The rows that an online build evaluates before other tasks may run.
@@ -93,10 +93,9 @@ impl Pages<'_> {
             let Some(page) = self.next().await? else { return Ok(None) };
             self.waiting = page;
         }
-        let count = wanted.rows_in_part(&self.waiting);
-        let mut rows: Vec<(Key, Bytes)> = self.waiting.drain(..count).collect();
+        let mut rows = wanted.take_part(&mut self.waiting);
         self.stored_bytes = size_of_rows(&rows);
-        large_values::fetch(self.node, &mut rows, wanted, self.read_ts).await?;
+        self.node.coordinator.fetch_past_values(&mut rows, wanted, self.read_ts).await?;
         Ok(Some(rows))
     }
 }
@@ -136,7 +135,7 @@ impl<'c> Task<'c> {
     /// The first of some rows that the source had at this timestamp, with all their large values.
     async fn first_whole(&self, rows: &[(Key, Bytes)], read_ts: Timestamp) -> Result<Vec<(Key, Bytes)>> {
         let mut part = rows[..self.all_values.rows_in_part(rows)].to_vec();
-        large_values::fetch(&self.context.node, &mut part, &self.all_values, read_ts).await?;
+        self.context.node.coordinator.fetch_past_values(&mut part, &self.all_values, read_ts).await?;
         Ok(part)
     }
 
@@ -431,8 +430,8 @@ impl<'c> Task<'c> {
         let mut new_rows: Vec<(Key, Bytes)> =
             changes.iter().filter_map(|((key, _), new)| Some((key.clone(), new.clone()?))).collect();
         let wanted = WantedValues::new(&layout.primary, |column| columns.contains(&column), &[]);
-        large_values::fetch(&self.context.node, &mut old_rows, &wanted, after).await?;
-        large_values::fetch(&self.context.node, &mut new_rows, &wanted, upto).await?;
+        self.context.node.coordinator.fetch_past_values(&mut old_rows, &wanted, after).await?;
+        self.context.node.coordinator.fetch_past_values(&mut new_rows, &wanted, upto).await?;
         let needed: Vec<bool> = table.columns.iter().map(|column| columns.contains(&column.id)).collect();
         let decoder = layout.primary.decoder(Some(&needed));
         let values = |(key, value): &(Key, Bytes)| -> Result<Vec<Datum>> {

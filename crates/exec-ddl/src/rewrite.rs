@@ -99,8 +99,7 @@ impl TableScan {
     /// Takes the first rows that wait, and fetches their large values.
     async fn decode_waiting(&mut self, cx: &mut Cx<'_>) -> Result<Batch> {
         let wanted = WantedValues::all(&self.layout.primary);
-        let count = wanted.rows_in_part(&self.waiting);
-        let mut rows: Vec<(Key, Bytes)> = self.waiting.drain(..count).collect();
+        let mut rows = wanted.take_part(&mut self.waiting);
         cx.tx.fetch_values(&mut rows, &wanted, Read::Untracked(OwnWrites::All)).await?;
         let decoder = self.layout.primary.decoder(None);
         let width = self.layout.table.columns.len();

@@ -6,7 +6,6 @@ use catalog::{DatabaseDescriptor, DescriptorId, system};
 use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::{Error, Result, apart};
-use exec_operators::dml::large_values::divided;
 use exec_state::basics::api::Severity;
 use proto::ScanRows;
 use restore::DatabaseCopy;
@@ -80,7 +79,8 @@ impl Ddl<'_> {
                     Some((table, layout)) if apart::has_references(&value) => {
                         let whole = cx.tx.whole_row(layout, &key, value, Read::Query).await?;
                         let (key, whole) = copy.oids.rewrite(moved, whole)?;
-                        let (row, values) = divided(table, &key, whole, true)?;
+                        let (row, values) =
+                            apart::divide(&key, whole, |column| table.may_store_apart(column))?;
                         for (key, value) in values.into_iter().chain([(key, row)]) {
                             cx.tx.put(key, value)?;
                         }

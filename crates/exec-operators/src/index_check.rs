@@ -403,11 +403,9 @@ impl<'a> Checker<'a> {
     async fn find_missing_values(&mut self) -> Result<()> {
         let all = WantedValues::all(&self.layout.primary);
         let mut scan = self.scan(self.table.indexes[0].id);
-        while let Some(page) = self.next_page(&mut scan).await? {
-            let mut rest = page.as_slice();
-            while !rest.is_empty() {
-                let (part, later) = rest.split_at(all.rows_in_part(rest));
-                let references = self.references(part);
+        while let Some(mut page) = self.next_page(&mut scan).await? {
+            while !page.is_empty() {
+                let references = self.references(&all.take_part(&mut page));
                 let stored = self.get(references.iter().map(|(key, _)| key.clone()).collect()).await?;
                 self.pace(stored.iter().flatten().map(|value| value.len() as u64).sum()).await;
                 for ((key, reference), stored) in references.into_iter().zip(stored) {
@@ -419,7 +417,6 @@ impl<'a> Checker<'a> {
                         Some(_) => {}
                     }
                 }
-                rest = later;
             }
         }
         Ok(())
@@ -465,8 +462,7 @@ impl<'a> Checker<'a> {
     /// Takes the first of some stored rows, and decodes them for the entries of indexes. A row whose large value is
     /// missing or wrong has the error [`apart::not_fetched`].
     async fn take_rows(&mut self, stored: &mut Vec<(Key, Bytes)>) -> Result<Vec<(Key, Result<Vec<Datum>>)>> {
-        let count = self.indexed_values.rows_in_part(stored);
-        let mut part: Vec<(Key, Bytes)> = stored.drain(..count).collect();
+        let mut part = self.indexed_values.take_part(stored);
         let bytes =
             part.iter().map(|(_, value)| self.indexed_values.bytes_for(value)).fold(0, u64::saturating_add);
         let fetched = self.tx.fetch_values(&mut part, &self.indexed_values, READ).await;

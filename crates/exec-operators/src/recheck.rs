@@ -303,13 +303,8 @@ impl<'p> LockNewest<'p> {
         !self.pending.is_empty()
             && self.stale.is_none()
             && (self.is_input_done
-                || are_enough_to_recheck(self.pending.iter().map(|(_, value)| whole_bytes(value))))
+                || are_enough_to_recheck(self.pending.iter().map(|(_, value)| apart::whole_len(value))))
     }
-}
-
-/// The size of a stored row together with its large values.
-pub(crate) fn whole_bytes(value: &[u8]) -> usize {
-    apart::whole_len(value).unwrap_or(value.len())
 }
 
 /// Whether changed rows of these sizes fill a batch.

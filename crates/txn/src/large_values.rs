@@ -13,7 +13,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use base::Key;
+use base::{Key, Timestamp};
 use bytes::Bytes;
 use datum::RowLayout;
 use datum::apart::{self, Part, Reference};
@@ -88,7 +88,13 @@ impl WantedValues {
         self.rows_within(rows, u64::MAX)
     }
 
-    /// The same if the rows should also stay within this size.
+    /// Removes so many rows from those that wait, and returns them.
+    pub fn take_part(&self, waiting: &mut Vec<(Key, Bytes)>) -> Vec<(Key, Bytes)> {
+        let count = self.rows_in_part(waiting);
+        waiting.drain(..count).collect()
+    }
+
+    /// [`WantedValues::rows_in_part`] if the rows should also stay within this size.
     pub(crate) fn rows_within(&self, rows: &[(Key, Bytes)], bytes_max: u64) -> usize {
         let bytes_max = bytes_max.min(PART_BYTES.get() as u64);
         let mut bytes = 0_u64;
@@ -110,6 +116,22 @@ impl Coordinator {
     /// of their rows.
     pub fn has_fetched_values(&self) -> bool {
         self.has_fetched_values.load(Ordering::Relaxed)
+    }
+
+    /// [`Transaction::fetch_values`] for rows that were read at this timestamp. Without a reference it sends nothing.
+    ///
+    /// # Errors
+    /// As [`Coordinator::read_at`] and [`Transaction::fetch_values`].
+    pub async fn fetch_past_values(
+        self: &Arc<Self>,
+        rows: &mut [(Key, Bytes)],
+        wanted: &WantedValues,
+        read_ts: Timestamp,
+    ) -> Result<(), Error> {
+        if rows.iter().any(|(_, value)| apart::has_references(value)) {
+            self.read_at(read_ts).await?.fetch_values(rows, wanted, Read::Untracked(OwnWrites::All)).await?;
+        }
+        Ok(())
     }
 }
 

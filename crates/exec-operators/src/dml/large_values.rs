@@ -11,7 +11,7 @@
 
 use base::Key;
 use bytes::Bytes;
-use catalog::{TableDescriptor, TableLayout};
+use catalog::TableLayout;
 use datum::apart::{self, Reference};
 use datum::planted::{self, Bug};
 use datum::{Datum, Result};
@@ -20,20 +20,7 @@ use txn::{Read, WantedValues};
 use super::foreign_keys::are_identical;
 use crate::Cx;
 
-/// Takes the large values out of a new row, if `is_on`. Returns the row to store, and the values with their keys.
-pub fn divided(
-    table: &TableDescriptor,
-    key: &Key,
-    value: Bytes,
-    is_on: bool,
-) -> Result<(Bytes, Vec<(Key, Bytes)>)> {
-    let parts = if is_on { apart::split(&value, |column| table.may_store_apart(column))? } else { None };
-    let Some((row, values)) = parts else { return Ok((value, Vec::new())) };
-    let with_key = |(column, stored): (u32, Bytes)| (apart::key(key.as_bytes(), column), stored);
-    Ok((Bytes::from(row), values.into_iter().map(with_key).collect()))
-}
-
-/// [`divided`] for a row of a statement. The limit on the size of a row includes its large values.
+/// [`apart::divide`] for a row of a statement. The limit on the size of a row includes its large values.
 pub(super) fn divide(
     layout: &TableLayout,
     key: &Key,
@@ -43,8 +30,11 @@ pub(super) fn divide(
     if value.len() < apart::BYTES_MIN.get() && !apart::has_references(&value) {
         return Ok((value, Vec::new()));
     }
-    cx.tx.admit_row(apart::whole_len(&value)?, value.len())?;
-    divided(&layout.table, key, value, cx.node.stores_values_apart())
+    cx.tx.admit_row(apart::whole_len(&value), value.len())?;
+    if !cx.node.stores_values_apart() {
+        return Ok((value, Vec::new()));
+    }
+    apart::divide(key, value, |column| layout.table.may_store_apart(column))
 }
 
 fn is_carried(value: &Datum) -> bool {
@@ -91,6 +81,17 @@ pub(super) fn skips_index(
     if inputs.iter().chain(&layout.key_ordinals).all(stays) { Ok(true) } else { Err(apart::not_fetched()) }
 }
 
+/// Whether a new value, which is `stored` so, has the bytes of the old one.
+fn is_unchanged(old: &Datum, new: &Datum, stored: &[u8]) -> bool {
+    match (old, new) {
+        (Datum::Text(old), Datum::Text(new)) => old == new,
+        (Datum::Json(old), Datum::Json(new)) => old == new,
+        (Datum::Bytea(old), Datum::Bytea(new)) => old == new,
+        // Equal documents and arrays may differ, as 1.0 and 1.00 do.
+        _ => apart::stored(old) == stored,
+    }
+}
+
 /// What a batch of updates does to large values.
 #[derive(Default)]
 pub(super) struct ValueChanges {
@@ -129,7 +130,7 @@ impl ValueChanges {
                 self.deletes.push(apart::key(old_key.as_bytes(), column));
             }
             let Some(put) = found.map(|position| written.swap_remove(position)) else { continue };
-            if keeps_key && put.1 == apart::stored(old) {
+            if keeps_key && is_unchanged(old, new, &put.1) {
                 self.unchanged.push((old_key.clone(), put));
             } else if keeps_key || !planted::on(Bug::NewKeyKeepsReference) {
                 self.puts.push(put);

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use base::Key;
 use base::map::HashMap;
 use catalog::{RelationKind, TableDescriptor};
-use datum::{Batch, Result};
+use datum::{Batch, Result, apart};
 use exec_state::basics::planted::{self, Bug};
 use exec_state::transaction::kv::{ChangedRow, ChangedRows};
 use sql::plan::{MergeAction, MergeStep, Plan};
@@ -16,7 +16,7 @@ use super::RowWriter;
 use super::key_locks::{self, MergeLocks};
 use super::key_set::KeySet;
 use super::merge::merge_action;
-use crate::recheck::{MergeRecheck, PROMPT_RECHECKS_MAX, are_enough_to_recheck, matched_key, whole_bytes};
+use crate::recheck::{MergeRecheck, PROMPT_RECHECKS_MAX, are_enough_to_recheck, matched_key};
 use crate::{Cx, OneByOne, Operator, eval_rows};
 
 type Actions<'p> = VecDeque<&'p MergeAction>;
@@ -72,8 +72,10 @@ impl<'p> MergeRows<'p> {
         cx: &mut Cx<'_>,
     ) -> Result<Option<Batch>> {
         loop {
-            let values =
-                self.pending.iter().map(|row| row.newest.as_ref().map_or(0, |(_, value)| whole_bytes(value)));
+            let values = self
+                .pending
+                .iter()
+                .map(|row| row.newest.as_ref().map_or(0, |(_, value)| apart::whole_len(value)));
             let batch = if !self.pending.is_empty()
                 && (self.is_input_done || !self.is_early && are_enough_to_recheck(values))
             {

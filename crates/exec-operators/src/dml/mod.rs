@@ -28,7 +28,7 @@ pub mod inverted;
 pub(crate) mod key_columns;
 pub(crate) mod key_locks;
 pub(crate) mod key_set;
-pub mod large_values;
+mod large_values;
 mod late_locks;
 mod many_references;
 pub(crate) mod merge;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use base::Key;
 use base::map::HashMap;
 use bytes::Bytes;
-use catalog::IndexLayout;
 use datum::{Batch, Datum, Result};
 use exec_state::basics::bounds;
 use exec_state::node::pushdown;
@@ -97,7 +96,11 @@ async fn entries(plan: &Scan, mut own: Vec<(Key, Bytes)>, cx: &mut Cx<'_>) -> Re
     let inverted = layout.inverted.iter().find(|index| index.id == plan.index);
     let index = layout.index(plan.index).filter(|_| inverted.is_none());
     own.retain(|(key, _)| layout.primary.contains(key.as_bytes()));
-    let mut used = index.map(columns_of_entry).unwrap_or_default();
+    let mut used = BTreeSet::<u32>::new();
+    if let Some(index) = index {
+        let inputs = layout.index_inputs(&layout.table.indexes[index.position]);
+        used.extend(inputs.iter().chain(&layout.key_ordinals).map(|at| *at as u32));
+    }
     let predicate = inverted.and_then(|index| index.predicate.as_ref());
     used.extend(plan.filter.iter().chain(predicate).flat_map(Expr::columns));
     let is_needed = |column: u32| used.contains(&column) || plan.output.contains(&(column as usize));
@@ -120,14 +123,6 @@ async fn entries(plan: &Scan, mut own: Vec<(Key, Bytes)>, cx: &mut Cx<'_>) -> Re
         entries.extend(entry.map(|entry| (entry, row)));
     }
     Ok(entries)
-}
-
-/// The columns from which an entry of this index is made.
-fn columns_of_entry(index: &IndexLayout) -> BTreeSet<u32> {
-    let keys = index.layout.key.iter().map(|column| column.ordinal);
-    let stored = index.layout.value.iter().map(|column| column.ordinal);
-    let in_exprs = index.exprs.iter().chain(&index.predicate).flat_map(Expr::columns);
-    keys.chain(stored).chain(in_exprs).collect()
 }
 
 /// Applies the filter and the projection of a scan to whole rows.

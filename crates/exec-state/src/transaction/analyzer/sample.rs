@@ -194,9 +194,9 @@ impl Sample {
         rows.retain(|(key, _)| self.has_room_for(rank(&self.layout, key)));
         let mut row = vec![Datum::Null; self.decoder.width()];
         while !rows.is_empty() {
-            let count = self.wanted.rows_in_part(&rows);
-            tx.fetch_values(&mut rows[..count], &self.wanted, Read::Untracked(OwnWrites::All)).await?;
-            for (key, value) in rows.drain(..count) {
+            let mut part = self.wanted.take_part(&mut rows);
+            tx.fetch_values(&mut part, &self.wanted, Read::Untracked(OwnWrites::All)).await?;
+            for (key, value) in part {
                 self.fetched += 1;
                 let rank = rank(&self.layout, &key);
                 if !self.has_room_for(rank) {
