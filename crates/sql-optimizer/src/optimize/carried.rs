@@ -3,7 +3,7 @@
 use catalog::{IndexDescriptor, TableDescriptor};
 use sql_eval::Expr;
 
-use super::lower::Lowering;
+use super::lower::{Lowering, Subplan};
 use crate::plan::{ApplyKind, JoinKind, Plan, PlanKind, Scan};
 
 /// A column of the target that nothing has read so far.
@@ -17,10 +17,13 @@ struct Unread {
 
 impl Lowering<'_, '_> {
     /// Lets the input of an UPDATE or DELETE carry all columns that it can.
-    pub(super) fn carry(&self, write: &mut PlanKind) {
+    pub(super) fn carrying(&self, mut write: Subplan) -> Subplan {
+        self.carry(&mut write.plan.kind);
+        write
+    }
+
+    fn carry(&self, write: &mut PlanKind) {
         let (table, input, assigned, read): (_, _, Option<Vec<usize>>, Vec<&Expr>) = match write {
-            // Triggers and the checks of views get whole rows.
-            _ if self.writes_by_row => return,
             PlanKind::Update { table, input, set, checks, returning } => {
                 let read = set.iter().map(|it| &it.1).chain(checks.iter().map(|it| &it.1));
                 let assigned = set.iter().map(|it| it.0).collect();

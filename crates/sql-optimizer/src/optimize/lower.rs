@@ -57,8 +57,6 @@ pub(super) struct Lowering<'p, 'a> {
     special: HashMap<ColId, Arc<SpecialIndexes>>,
     /// The table whose partitions or children are being planned.
     pub(super) tree: Option<Relation>,
-    /// The write that is being planned runs row by row.
-    pub(super) writes_by_row: bool,
 }
 
 impl<'p, 'a> Lowering<'p, 'a> {
@@ -72,7 +70,6 @@ impl<'p, 'a> Lowering<'p, 'a> {
             trial_nodes_left: TRIAL_NODES_MAX,
             special,
             tree: None,
-            writes_by_row: false,
         }
     }
 
@@ -408,9 +405,9 @@ impl<'p, 'a> Lowering<'p, 'a> {
             }
             Rel::ByRow { write, row, plans } => self.by_row(write, row, plans, needed),
             Rel::Insert { .. } => self.insert(rel, rows),
-            Rel::Update { .. } => self.update(rel, rows),
+            Rel::Update { .. } => self.update(rel, rows).map(|write| self.carrying(write)),
             Rel::Merge { .. } => self.merge(rel, rows),
-            Rel::Delete { .. } => self.delete(rel, rows),
+            Rel::Delete { .. } => self.delete(rel, rows).map(|write| self.carrying(write)),
         }
     }
 

@@ -57,7 +57,7 @@ impl Lowering<'_, '_> {
         let after: Vec<ColId> = cols.iter().chain(&shape[old.len()..]).copied().collect();
         let after = positions(&after);
         let cost = input.cost + rows * 8.0;
-        let mut kind = PlanKind::Update {
+        let kind = PlanKind::Update {
             table: table.clone(),
             set: set.iter().map(|(at, e)| Ok((*at, self.expr(e, &map)?))).collect::<Result<_>>()?,
             checks: checks
@@ -67,7 +67,6 @@ impl Lowering<'_, '_> {
             returning: returning.iter().map(|(_, e)| self.expr(e, &after)).collect::<Result<_>>()?,
             input: Box::new(input),
         };
-        self.carry(&mut kind);
         Ok(self.done(kind, returning.iter().map(|r| r.0).collect(), rows, cost))
     }
 
@@ -107,10 +106,13 @@ impl Lowering<'_, '_> {
         plans: &[(RowStep, Rel)],
         needed: &ColumnSet,
     ) -> Result<Subplan> {
-        let outer = std::mem::replace(&mut self.writes_by_row, true);
-        let write = self.lower(write, needed);
-        self.writes_by_row = outer;
-        let Subplan { plan: write, cols, .. } = write?;
+        // Triggers and the checks of views get whole rows, so these carry no columns.
+        let rows = self.planner.rows(write);
+        let Subplan { plan: write, cols, .. } = match write {
+            Rel::Update { .. } => self.update(write, rows)?,
+            Rel::Delete { .. } => self.delete(write, rows)?,
+            _ => self.lower(write, needed)?,
+        };
         let mut lowered = Vec::with_capacity(plans.len());
         for (step, rel) in plans {
             let free = rel.free_cols();
@@ -137,12 +139,11 @@ impl Lowering<'_, '_> {
         }
         let map = positions(&shape);
         let cost = input.cost + rows * 8.0;
-        let mut kind = PlanKind::Delete {
+        let kind = PlanKind::Delete {
             table: table.clone(),
             returning: returning.iter().map(|(_, e)| self.expr(e, &map)).collect::<Result<_>>()?,
             input: Box::new(input),
         };
-        self.carry(&mut kind);
         Ok(self.done(kind, returning.iter().map(|r| r.0).collect(), rows, cost))
     }
 }
