@@ -121,7 +121,8 @@ fn split_long_varint(input: &[u8]) -> Decoded<(u64, &[u8])> {
     Err(DecodeError("varint is too long"))
 }
 
-pub(crate) fn zigzag(value: i64) -> u64 {
+#[inline]
+pub fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 

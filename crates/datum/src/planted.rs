@@ -11,4 +11,6 @@ base::planted_bugs! {
     LargeValueNotDeleted,
     /// LV5: a leaseholder deletes a row with references, or assigns to their columns. Their values stay behind.
     LeaseholderDropsReference,
+    /// CC6: in a stripe, a row that is older than a column has NULL there, and not the default.
+    StripeForgetsDefault,
 }

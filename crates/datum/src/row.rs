@@ -672,6 +672,12 @@ impl EntryCursor {
         Some(EntryCursor { at: end - rest.len(), end, id: 0 })
     }
 
+    /// Where the next entry begins.
+    #[inline(always)]
+    pub fn position(&self) -> usize {
+        self.at
+    }
+
     /// Moves past the entry of a column, and returns where it begins. `None`: the column was added after the row was
     /// written. The ids of the calls must ascend.
     #[inline(always)]

@@ -27,6 +27,7 @@ pub use self::top::{Rank, Ranking, TopN, sort_order};
 use crate::aggregate::AggregateCall;
 use crate::expr::{EvalContext, Expr};
 use crate::grouping::Grouping;
+pub use crate::kernels::{Stripe, StripeBuilder, StripeColumns};
 
 /// A scan's filter, perhaps joins, and then a projection or a partial aggregation.
 #[derive(Clone, Debug)]

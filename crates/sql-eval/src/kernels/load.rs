@@ -2,6 +2,8 @@
 //!
 //! The entries of a value can only be read from its start. So the loader keeps its position in each row, and notes where
 //! the entries are that later stages need. It passes each entry once, and never goes beyond the last needed one.
+//!
+//! The columns of a [stripe](super::stripe) are only unpacked.
 
 use datum::codec::{self, BYTES, DECIMAL, EIGHT, NULL, SIXTEEN, VARINT};
 use datum::row::{Decoder, EntryCursor};
@@ -10,6 +12,7 @@ use datum::value::Datum;
 
 use super::column::{BATCH_ROWS, Cell, Column, Frame, Kind, Selection};
 use super::rows::{KeyReader, StoredRows};
+use super::stripe::StripeRows;
 
 /// In place of the position of an entry: the row was written before the column existed.
 const ABSENT: u32 = u32::MAX;
@@ -50,6 +53,8 @@ pub(super) struct Loader {
     keys: KeyReader,
     /// A row of the layout, for what a [`Decoder`] decodes.
     row: Vec<Datum>,
+    /// An entry that is rebuilt from a stripe.
+    entry: Vec<u8>,
 }
 
 impl Loader {
@@ -62,6 +67,7 @@ impl Loader {
             cursors: vec![EntryCursor::default(); BATCH_ROWS],
             keys,
             row: vec![Datum::Null; width],
+            entry: Vec::new(),
         }
     }
 
@@ -72,6 +78,9 @@ impl Loader {
 
     /// `None` if a value is damaged, or does not fit its column.
     pub fn load(&mut self, loads: &Loads, frame: &mut Frame, selection: &Selection) -> Option<()> {
+        if let Some(stripe) = frame.rows.stripe().cloned() {
+            return loads.columns.iter().try_for_each(|load| self.unpack(load, &stripe, frame, selection));
+        }
         if let Some(last) = loads.columns.iter().filter_map(|load| Some(load.entry?.0)).max() {
             self.find_entries(self.entries.partition_point(|(id, _)| *id <= last), &frame.rows, selection)?;
         }
@@ -83,7 +92,7 @@ impl Loader {
         }
         let Some(decoder) = &loads.key else { return Some(()) };
         for &row in selection.rows() {
-            let decoded = self.decode_row(decoder, &frame.rows, row)?;
+            let decoded = self.decode_row(decoder, &mut frame.rows, row)?;
             for load in &loads.columns {
                 if load.entry.is_none() {
                     let cell = load.kind.cell(&decoded[load.ordinal as usize], &mut frame.rows)?;
@@ -96,10 +105,40 @@ impl Loader {
 
     /// A row of the layout, with the columns of the decoder. The others have no meaning.
     #[inline]
-    pub(crate) fn decode_row(&mut self, decoder: &Decoder, rows: &StoredRows, row: u8) -> Option<&[Datum]> {
-        let key = if decoder.needs_key() { self.keys.read(rows.key(row)).ok()? } else { &[] };
-        decoder.decode_over(key, rows.value(row), &mut self.row).ok()?;
+    pub(crate) fn decode_row(
+        &mut self,
+        decoder: &Decoder,
+        rows: &mut StoredRows,
+        row: u8,
+    ) -> Option<&[Datum]> {
+        let (stored_key, value) = rows.row(row);
+        let key = if decoder.needs_key() { self.keys.read(stored_key).ok()? } else { &[] };
+        decoder.decode_over(key, value, &mut self.row).ok()?;
         Some(&self.row)
+    }
+
+    /// Loads a column of a stripe. Where there is no quick way, it rebuilds the selected entries and decodes them.
+    fn unpack(
+        &mut self,
+        load: &Load,
+        stripe: &StripeRows,
+        frame: &mut Frame,
+        selection: &Selection,
+    ) -> Option<()> {
+        let (packed, first) = (stripe.column(load)?, stripe.positions.start);
+        let missing = load.entry.map_or(Cell::NULL, |(_, missing)| missing);
+        let (out, rows) = (&mut frame.columns[load.column], &mut frame.rows);
+        if packed.load((load.kind, missing), first, selection, out, rows).is_some() {
+            return Some(());
+        }
+        let mut entries = [ABSENT; BATCH_ROWS];
+        for &row in selection.rows() {
+            self.entry.clear();
+            if packed.put_entry(first + usize::from(row), 0, &mut self.entry) {
+                entries[usize::from(row)] = rows.add_text(&self.entry)?.word as u32;
+            }
+        }
+        Entries { bytes: rows.bytes(), entries: &entries, missing, selection }.decode(load, out)
     }
 
     /// Finds the entries of the first `count` columns.

@@ -14,6 +14,7 @@
 //! *Enforced by* `tests/`, with random programs and rows.
 //!
 //! - `rows.rs`: the copies of the stored rows; `column.rs`: columns and selections; `load.rs`: from rows to columns
+//! - `stripe.rs`: a batch whose columns are cached
 //! - `compile.rs`: from expressions to nodes; `node.rs`: their evaluation; `scalar.rs`, `like.rs`: the loops
 //! - `key_filters.rs`: the filters of joins, which follow the stages; `output.rs`: all that follows these
 //! - `joins.rs`: probes and their conditions; `groups.rs`: aggregates; `keys.rs`: the search for the keys of both
@@ -30,6 +31,7 @@ mod node;
 mod output;
 mod rows;
 mod scalar;
+mod stripe;
 #[cfg(test)]
 mod tests;
 
@@ -45,6 +47,8 @@ use self::load::{Loader, Loads};
 use self::node::Node;
 use self::output::OutputKernels;
 pub(crate) use self::rows::{KeyReader, ROW_BYTES_MAX, StoredRows};
+pub(crate) use self::stripe::{Bounds, StripeRows};
+pub use self::stripe::{Stripe, StripeBuilder, StripeColumns};
 use crate::expr::{EvalContext, Expr};
 use crate::program::{Output, Program, ProgramRunner};
 
@@ -143,7 +147,7 @@ impl Kernels {
                     condition.select(&mut self.frame, selection)?;
                 }
                 Stage::RowByRow(decoder, condition) => selection.try_retain(|row| {
-                    let decoded = self.loader.decode_row(decoder, &self.frame.rows, row)?;
+                    let decoded = self.loader.decode_row(decoder, &mut self.frame.rows, row)?;
                     condition.eval_bool(decoded, &EvalContext::none()).ok()
                 })?,
             }

@@ -4,10 +4,13 @@
 //!   texts of constants │ key · value · key · value … │ texts that kernels have made
 //! ```
 //! So each text of a column is a position and a length in one buffer.
+//!
+//! A batch can be a part of a [stripe](super::stripe) instead. Then it has no copies, and rebuilds a row on request.
 
 use datum::error::Result;
 
 use super::column::{BATCH_ROWS, Cell};
+use super::stripe::StripeRows;
 use crate::program::KeyUnpacker;
 
 /// A larger row costs more to copy than kernels save.
@@ -57,6 +60,9 @@ pub(crate) struct StoredRows {
     count: usize,
     count_max: usize,
     keeps_values: bool,
+    stripe: Option<StripeRows>,
+    /// The key and the value that were last rebuilt from the stripe.
+    rebuilt: (Vec<u8>, Vec<u8>),
 }
 
 impl StoredRows {
@@ -71,6 +77,8 @@ impl StoredRows {
             count: 0,
             count_max: 0,
             keeps_values: true,
+            stripe: None,
+            rebuilt: Default::default(),
         }
     }
 
@@ -84,6 +92,19 @@ impl StoredRows {
     /// Begins a batch of at most so many rows.
     pub fn restart(&mut self, count_max: usize) {
         (self.len, self.count, self.count_max) = (self.start, 0, count_max.min(BATCH_ROWS));
+        self.stripe = None;
+    }
+
+    /// Begins a batch of these rows. No others can be added.
+    pub fn restart_with(&mut self, rows: StripeRows) {
+        (self.len, self.count, self.count_max) = (self.start, rows.positions.len(), 0);
+        self.stripe = Some(rows);
+    }
+
+    /// The rows of the batch, if they are those of a stripe.
+    #[inline(always)]
+    pub(super) fn stripe(&self) -> Option<&StripeRows> {
+        self.stripe.as_ref()
     }
 
     /// Adds a row of at most [`ROW_BYTES_MAX`]. Returns whether there is room for another one.
@@ -107,15 +128,25 @@ impl StoredRows {
     }
 
     #[inline(always)]
-    pub fn key(&self, row: u8) -> &[u8] {
+    pub fn key(&mut self, row: u8) -> &[u8] {
+        if let Some(stripe) = &self.stripe {
+            stripe.rebuild_key(usize::from(row), &mut self.rebuilt.0);
+            return &self.rebuilt.0;
+        }
         let Extent { key, value, .. } = self.extents[usize::from(row)];
         &self.bytes[key as usize..value as usize]
     }
 
+    /// The key and the value of a row.
     #[inline(always)]
-    pub fn value(&self, row: u8) -> &[u8] {
-        let (start, end) = self.value_extent(row);
-        &self.bytes[start..end]
+    pub fn row(&mut self, row: u8) -> (&[u8], &[u8]) {
+        if let Some(stripe) = &self.stripe {
+            stripe.rebuild_key(usize::from(row), &mut self.rebuilt.0);
+            stripe.rebuild_value(usize::from(row), &mut self.rebuilt.1);
+            return (&self.rebuilt.0, &self.rebuilt.1);
+        }
+        let Extent { key, value, end } = self.extents[usize::from(row)];
+        (&self.bytes[key as usize..value as usize], &self.bytes[value as usize..end as usize])
     }
 
     /// Where the value of a row begins and ends in [`StoredRows::bytes`].

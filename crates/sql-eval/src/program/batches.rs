@@ -9,6 +9,7 @@
 //! The output, the error and the row at which a limit is reached are those of [`ProgramRunner`]. The rows of the batch
 //! behind that row are dropped. Only a key filter, which need not drop any row, may keep more of them.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use base::Key;
@@ -16,8 +17,8 @@ use base::encoding::DecodeError;
 use datum::batch::Batch;
 use datum::error::{Error, Result};
 
-use super::{Program, ProgramRunner};
-use crate::kernels::{BATCH_ROWS, Kernels, KeyReader, ROW_BYTES_MAX, Selection};
+use super::{Program, ProgramRunner, Stripe, StripeBuilder, StripeColumns};
+use crate::kernels::{BATCH_ROWS, Bounds, Kernels, KeyReader, ROW_BYTES_MAX, Selection, StripeRows};
 
 /// Near a limit, a batch may read so many rows that are dropped.
 const READ_AHEAD_MIN: u64 = 16;
@@ -57,6 +58,14 @@ pub struct BatchRunner {
     rows_alone: u64,
     was_compiled: bool,
     failure: Option<Error>,
+    for_stripes: Option<Box<ForStripes>>,
+}
+
+/// What a program needs once it meets a stripe.
+#[derive(Debug)]
+struct ForStripes {
+    columns: Arc<StripeColumns>,
+    bounds: Bounds,
 }
 
 /// The output, and how far it is from its limits.
@@ -85,7 +94,14 @@ impl BatchRunner {
             passed_keys: None,
             last_key: None,
         };
-        Ok(BatchRunner { output, kernels: None, rows_alone: 0, was_compiled: false, failure: None })
+        Ok(BatchRunner {
+            output,
+            kernels: None,
+            rows_alone: 0,
+            was_compiled: false,
+            failure: None,
+            for_stripes: None,
+        })
     }
 
     /// Replaces the limits, after a [`BatchRunner::flush`]. The rows count from now on, and the bytes from the start.
@@ -109,6 +125,43 @@ impl BatchRunner {
             }
             _ => self.push_alone(key, value),
         }
+    }
+
+    /// The columns that a stripe must have for this program.
+    pub fn stripe_columns(&mut self) -> Arc<StripeColumns> {
+        ForStripes::get(&mut self.for_stripes, &self.output.runner).columns.clone()
+    }
+
+    /// A builder of stripes with these columns. It takes the keys as [`BatchRunner::push`] does.
+    pub fn stripe_builder(&mut self) -> StripeBuilder {
+        StripeBuilder::new(self.stripe_columns(), self.output.keys.clone())
+    }
+
+    /// Does what [`BatchRunner::push`] would do for the rows at these positions. The stripe must have the
+    /// [columns](BatchRunner::stripe_columns), and the output must not be a sample, which has whole rows.
+    pub fn push_stripe(&mut self, stripe: Arc<Stripe>, positions: Range<usize>) -> bool {
+        if !self.run_batch() {
+            return false;
+        }
+        let ForStripes { columns, bounds } = ForStripes::get(&mut self.for_stripes, &self.output.runner);
+        if positions.is_empty() || bounds.exclude(&stripe, &self.output.runner.program().layout) {
+            self.output.examined += positions.len() as u64;
+            return true;
+        }
+        let rows = StripeRows { stripe, columns: columns.clone(), positions };
+        if !self.was_compiled {
+            self.compile();
+        }
+        if let Some(kernels) = &mut self.kernels {
+            kernels.rows_mut().restart_with(rows);
+            return self.run_batch();
+        }
+        let (mut key, mut value) = (Vec::new(), Vec::new());
+        (0..rows.positions.len()).all(|row| {
+            rows.rebuild_key(row, &mut key);
+            rows.rebuild_value(row, &mut value);
+            self.push_alone(&key, &value)
+        })
     }
 
     /// Runs the rows that wait. If a limit is reached, it returns the key of the row that has reached it; further
@@ -168,12 +221,15 @@ impl BatchRunner {
             && !self.was_compiled
             && self.output.rows_expected() >= ROWS_BEFORE_KERNELS.get()
         {
-            self.was_compiled = true;
-            self.kernels =
-                Kernels::compile(self.output.runner.program(), self.output.keys.clone()).map(Box::new);
-            self.begin_batch();
+            self.compile();
         }
         more
+    }
+
+    fn compile(&mut self) {
+        self.was_compiled = true;
+        self.kernels = Kernels::compile(self.output.runner.program(), self.output.keys.clone()).map(Box::new);
+        self.begin_batch();
     }
 
     /// Returns whether more rows may follow.
@@ -196,6 +252,15 @@ impl BatchRunner {
             let rows = self.output.rows_expected().clamp(READ_AHEAD_MIN, BATCH_ROWS as u64);
             kernels.rows_mut().restart(rows as usize);
         }
+    }
+}
+
+impl ForStripes {
+    fn get<'a>(known: &'a mut Option<Box<ForStripes>>, runner: &ProgramRunner) -> &'a ForStripes {
+        known.get_or_insert_with(|| {
+            let columns = Arc::new(StripeColumns::of(&runner.program().layout, runner));
+            Box::new(ForStripes { columns, bounds: Bounds::of(runner.program()) })
+        })
     }
 }
 
@@ -233,7 +298,8 @@ impl LimitedOutput {
         let mut selection = Selection::first(count);
         if count < BATCH_ROWS_MIN.get() || !kernels.filter(&mut selection) {
             for &row in Selection::first(count).rows() {
-                if !self.push(kernels.rows().key(row), kernels.rows().value(row))? {
+                let (stored_key, value) = kernels.rows_mut().row(row);
+                if !self.push(stored_key, value)? {
                     break;
                 }
             }
@@ -258,12 +324,12 @@ impl LimitedOutput {
         {
             self.passed += taken as u64;
             let last = passed.rows()[taken - 1];
-            return Ok((!self.check_limits(kernels.rows().key(last))?).then_some(last));
+            return Ok((!self.check_limits(kernels.rows_mut().key(last))?).then_some(last));
         }
         for &row in passed.rows() {
-            let stored_key = kernels.rows().key(row);
+            let (stored_key, value) = kernels.rows_mut().row(row);
             let key = if self.runner.needs_keys() { self.keys.read(stored_key)? } else { &[] };
-            self.runner.push_passed(key, kernels.rows().value(row))?;
+            self.runner.push_passed(key, value)?;
             if !self.count(stored_key)? {
                 return Ok(Some(row));
             }

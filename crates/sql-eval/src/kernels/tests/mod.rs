@@ -2,6 +2,7 @@
 
 mod joins;
 mod random;
+mod stripes;
 
 use std::sync::Arc;
 

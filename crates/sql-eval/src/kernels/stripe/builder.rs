@@ -1,0 +1,136 @@
+//! [`StripeBuilder`]: copies the stored rows of a scan, and then packs them column by column.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use base::key::common_length;
+use datum::codec;
+use datum::row::{Decoder, EntryCursor};
+use datum::value::Datum;
+
+use super::packed::{Entry, Packed, Slices};
+use super::{KeyColumns, Stripe, StripeColumns};
+use crate::kernels::column::Kind;
+use crate::kernels::rows::KeyReader;
+
+/// The most bytes of a key and of its value up to the last needed column.
+const ROW_BYTES_MAX: usize = 16 << 10;
+
+/// Makes one stripe after the other, with the columns of one program.
+#[derive(Debug)]
+pub struct StripeBuilder {
+    columns: Arc<StripeColumns>,
+    /// All positions below refer to this.
+    bytes: Vec<u8>,
+    keys: Vec<Range<usize>>,
+    heads: Vec<Range<usize>>,
+    /// For each value column, its entry in each row. That is empty if the row has none.
+    entries: Vec<Vec<Range<usize>>>,
+    key_reader: KeyReader,
+    /// Decodes the columns of the key that have kernels into `row`, if the program reads the key.
+    key_decoder: Option<Decoder>,
+    row: Vec<Datum>,
+    /// For each column of the key that it decodes, the entries that it has made of the values.
+    key_entries: Vec<Option<Vec<Range<usize>>>>,
+}
+
+impl StripeBuilder {
+    pub(crate) fn new(columns: Arc<StripeColumns>, key_reader: KeyReader) -> StripeBuilder {
+        let layout = &columns.layout;
+        let place = |ordinal: u32| {
+            let position = layout.key.iter().position(|column| column.ordinal == ordinal)?;
+            Kind::of(layout.key[position].ty).map(|_| position as u32)
+        };
+        let key_decoder = columns.key_form.is_some().then(|| layout.decoder_into(layout.key.len(), place));
+        let is_decoded = |position: u32, ordinal| key_decoder.is_some() && place(ordinal) == Some(position);
+        let key_entries =
+            (0..).zip(&layout.key).map(|(at, column)| is_decoded(at, column.ordinal).then(Vec::new));
+        StripeBuilder {
+            bytes: Vec::new(),
+            keys: Vec::new(),
+            heads: Vec::new(),
+            entries: vec![Vec::new(); columns.ids.len()],
+            key_reader,
+            row: vec![Datum::Null; layout.key.len()],
+            key_entries: key_entries.collect(),
+            key_decoder,
+            columns,
+        }
+    }
+
+    /// Begins a stripe.
+    pub fn restart(&mut self) {
+        self.bytes.clear();
+        self.keys.clear();
+        self.heads.clear();
+        self.entries.iter_mut().chain(self.key_entries.iter_mut().flatten()).for_each(Vec::clear);
+    }
+
+    /// Adds a row whose key is above all before. `None` if the stripe is full, or the row is damaged or very wide. Then
+    /// only [`StripeBuilder::restart`] may follow.
+    pub fn push(&mut self, key: &[u8], value: &[u8]) -> Option<()> {
+        let mut cursor = EntryCursor::new(value, 0, value.len())?;
+        let start = self.bytes.len();
+        let head = start..start + cursor.position();
+        for (id, entries) in self.columns.ids.iter().zip(&mut self.entries) {
+            let found = cursor.find(value, *id).ok()?;
+            entries.push(found.map_or(0..0, |at| start + at..start + cursor.position()));
+        }
+        if key.len() + cursor.position() > ROW_BYTES_MAX || self.count() == Stripe::ROWS_MAX {
+            return None;
+        }
+        self.bytes.extend_from_slice(&value[..cursor.position()]);
+        self.heads.push(head);
+        self.keys.push(self.bytes.len()..self.bytes.len() + key.len());
+        self.bytes.extend_from_slice(key);
+        let Some(decoder) = &self.key_decoder else { return Some(()) };
+        decoder.decode_over(self.key_reader.read(key).ok()?, value, &mut self.row).ok()?;
+        for (datum, entries) in self.row.iter().zip(&mut self.key_entries) {
+            let Some(entries) = entries else { continue };
+            let start = self.bytes.len();
+            codec::put_datum(&mut self.bytes, datum);
+            entries.push(start..self.bytes.len());
+        }
+        Some(())
+    }
+
+    /// The number of rows so far.
+    pub fn count(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// The stripe of the rows since [`StripeBuilder::restart`].
+    pub fn build(&self) -> Stripe {
+        let key = |key: Option<&Range<usize>>| key.map_or(&[][..], |key| &self.bytes[key.clone()]);
+        let (first, last) = (key(self.keys.first()), key(self.keys.last()));
+        let prefix = &first[..common_length(first, last)];
+        let values = self.columns.ids.iter().zip(&self.entries);
+        let key_columns = self.columns.key_form.clone().map(|form| {
+            let columns = self.key_entries.iter().map(|entries| entries.as_deref().map(|all| self.pack(all)));
+            Arc::new(KeyColumns { form, columns: columns.collect() })
+        });
+        Stripe {
+            count: self.count(),
+            key_prefix: prefix.into(),
+            key_suffixes: self.slices(&self.keys, prefix.len()),
+            heads: self.slices(&self.heads, 0),
+            values: values.map(|(id, entries)| (*id, Arc::new(self.pack(entries)))).collect(),
+            key_columns,
+        }
+    }
+
+    /// These bytes, each without its first `skipped`.
+    fn slices(&self, places: &[Range<usize>], skipped: usize) -> Slices {
+        let all: Vec<_> = places.iter().map(|at| Some(&self.bytes[at.start + skipped..at.end])).collect();
+        Slices::new(&all)
+    }
+
+    fn pack(&self, entries: &[Range<usize>]) -> Packed {
+        let split = |at: &Range<usize>| {
+            let mut body = &self.bytes[at.clone()];
+            let header = codec::take_varint(&mut body).ok()?;
+            Some(((header & 7) as u8, body))
+        };
+        Packed::new(&entries.iter().map(split).collect::<Vec<Entry<'_>>>())
+    }
+}
