@@ -1,4 +1,4 @@
-//! Bundles: the requests of commits or exports that are ready for one node at the same moment share a call.
+//! Bundles: the requests of commits, marks or exports that are ready for one node at the same moment share a call.
 //!
 //! ```text
 //!   request 1 ─► opens a bundle, yields once ─► calls the node ─► outcome 1
@@ -236,6 +236,7 @@ async fn call(sender: &dyn BundleSender, key: (NodeId, Group), opener: Part, bun
 fn classify(request: &Request) -> Option<(Group, usize)> {
     Some(match request {
         Request::Validate(validate) => (Group::Step(validate.txn.id), bytes_of(&validate.spans)),
+        Request::Mark(mark) => (Group::Step(mark.read.txn.as_ref()?.id), bytes_of(std::slice::from_ref(&mark.span))),
         Request::Prepare(prepare) if prepare.number < Intent::OPEN_NUMBERS => {
             let mut bytes = bytes_of(&prepare.reads.spans);
             for write in &prepare.writes {
