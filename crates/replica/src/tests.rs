@@ -12,6 +12,7 @@ mod interrupted;
 mod life;
 mod lost_quorum;
 mod many;
+mod marks;
 mod merge;
 mod missed_split;
 mod node_heartbeats;

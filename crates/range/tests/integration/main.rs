@@ -9,6 +9,7 @@ mod garbage;
 mod invariants;
 mod lifecycle;
 mod many_rows;
+mod marks;
 mod observed_ts;
 mod planted_bugs;
 mod pushdown;
