@@ -236,7 +236,9 @@ async fn call(sender: &dyn BundleSender, key: (NodeId, Group), opener: Part, bun
 fn classify(request: &Request) -> Option<(Group, usize)> {
     Some(match request {
         Request::Validate(validate) => (Group::Step(validate.txn.id), bytes_of(&validate.spans)),
-        Request::Mark(mark) => (Group::Step(mark.read.txn.as_ref()?.id), bytes_of(std::slice::from_ref(&mark.span))),
+        Request::Mark(mark) => {
+            (Group::Step(mark.read.txn.as_ref()?.id), bytes_of(std::slice::from_ref(&mark.span)))
+        }
         Request::Prepare(prepare) if prepare.number < Intent::OPEN_NUMBERS => {
             let mut bytes = bytes_of(&prepare.reads.spans);
             for write in &prepare.writes {
