@@ -29,6 +29,11 @@ use crate::read_set::{ReadSet, is_successor};
 use crate::transaction::Transaction;
 use crate::view::Snapshot;
 
+base::threshold! {
+    /// The keys of a read go into the read set together if there are at least so many.
+    TRACKED_TOGETHER: usize = 16, Count "txn.keys_tracked_together", drawn 2..=4;
+}
+
 /// Options of point reads.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct GetOptions {
@@ -135,9 +140,12 @@ impl Transaction {
                 }
                 if !untracked {
                     // A load of consecutive numbers then adds one span, and not one for each row.
-                    for run in ask.chunk_by(|a, b| is_successor(&keys[*a], &keys[*b])) {
-                        let span = Span::new(keys[run[0]].clone(), keys[run[run.len() - 1]].next());
-                        self.track(span, (!options.plain).then_some(GuardKind::Unchanged));
+                    let runs = ask.chunk_by(|a, b| is_successor(&keys[*a], &keys[*b]));
+                    let spans = runs.map(|run| Span::new(keys[run[0]].clone(), keys[run[run.len() - 1]].next()));
+                    let guard = (!options.plain).then_some(GuardKind::Unchanged);
+                    match ask.len() >= TRACKED_TOGETHER.get() {
+                        true => self.track_all(spans.collect(), guard),
+                        false => spans.for_each(|span| self.track(span, guard.clone())),
                     }
                 }
             }

@@ -233,8 +233,21 @@ impl Transaction {
 
     /// Records a read, with the guard that it needs under READ COMMITTED.
     pub(crate) fn track(&mut self, span: Span, guard: Option<GuardKind>) {
+        if self.note_read(&span, guard) {
+            self.reads.add(span);
+        }
+    }
+
+    /// The same for many spans.
+    pub(crate) fn track_all(&mut self, mut spans: Vec<Span>, guard: Option<GuardKind>) {
+        spans.retain(|span| self.note_read(span, guard.clone()));
+        self.reads.add_all(spans);
+    }
+
+    /// Records a read, but not in the read set. Returns whether it belongs there.
+    fn note_read(&mut self, span: &Span, guard: Option<GuardKind>) -> bool {
         if self.is_fixed() || self.drops_reads() {
-            return;
+            return false;
         }
         self.footprint.note(&span.start);
         if !self.rules().validates_reads {
@@ -243,10 +256,11 @@ impl Transaction {
                 self.guard(span.clone(), kind);
             }
         }
-        match self.is_checking() {
-            true => self.end_shared_snapshot(),
-            false => self.reads.add(span),
+        if self.is_checking() {
+            self.end_shared_snapshot();
+            return false;
         }
+        true
     }
 
     /// Records the read of a row that has just been locked.

@@ -53,25 +53,41 @@ impl ReadSet {
             self.spans.insert(start, end);
             return self.limit();
         }
-        // The only interval that starts at or before `start` and may reach it.
-        if let Some((before, before_end)) = self.spans.range(..=start.clone()).next_back()
-            && *before_end >= start
-        {
-            if *before_end >= end {
+        // Remove the intervals that it touches, from the last one.
+        while let Some((last, last_end)) = self.last_up_to(&end).filter(|(_, last_end)| **last_end >= start) {
+            if *last <= start && *last_end >= end {
                 return;
             }
-            start = before.clone();
-        }
-        // Remove every interval that starts inside. The last one may extend the span.
-        while let Some((next, next_end)) = self.spans.range(start.clone()..=end.clone()).next() {
-            if *next_end > end {
-                end = next_end.clone();
+            let last = last.clone();
+            end = end.max(last_end.clone());
+            self.spans.remove(&last);
+            if last <= start {
+                start = last;
+                break;
             }
-            let next = next.clone();
-            self.spans.remove(&next);
         }
         self.spans.insert(start, end);
         self.limit();
+    }
+
+    /// Adds many spans. If they ascend, and lie in one gap of the set, that needs no search for each.
+    pub fn add_all(&mut self, spans: Vec<Span>) {
+        let (Some(first), Some(last)) = (spans.first(), spans.last()) else { return };
+        // Joining two maps copies both.
+        let is_bulk = spans.len() >= self.spans.len() / 4
+            && spans.iter().all(|span| !span.is_empty())
+            && spans.is_sorted_by(|a, b| a.end < b.start)
+            && self.last_up_to(&last.end).is_none_or(|(_, end)| *end < first.start);
+        if !is_bulk {
+            return spans.into_iter().for_each(|span| self.add(span));
+        }
+        self.spans.append(&mut spans.into_iter().map(|span| (span.start, span.end)).collect());
+        self.limit();
+    }
+
+    /// The last interval that starts at or before a key.
+    fn last_up_to(&self, key: &Key) -> Option<(&Key, &Key)> {
+        self.spans.range::<Key, _>(..=key).next_back()
     }
 
     fn limit(&mut self) {
@@ -87,7 +103,7 @@ impl ReadSet {
 
     /// Whether the key was read.
     pub fn contains(&self, key: &Key) -> bool {
-        self.spans.range::<Key, _>(..=key).next_back().is_some_and(|(_, end)| key < end)
+        self.last_up_to(key).is_some_and(|(_, end)| key < end)
     }
 
     /// Whether a key of the span was read.
@@ -228,6 +244,21 @@ mod tests {
             for pair in kept.windows(2) {
                 prop_assert!(pair[0].end < pair[1].start, "disjoint and not touching: {:?}", pair);
             }
+        }
+
+        #[test]
+        fn many_spans_are_added_like_single_ones(
+            earlier in prop::collection::vec((0u8..60, 1u8..4), 0..4),
+            starts in prop::collection::btree_set(0u8..30, 0..8),
+            length in 0u8..3,
+        ) {
+            let mut one_by_one = ReadSet::new(1000);
+            earlier.iter().for_each(|&(start, length)| one_by_one.add(Span::new(key(start), key(start + length))));
+            let mut at_once = one_by_one.clone();
+            let spans: Vec<Span> = starts.iter().map(|n| Span::new(key(2 * n), key(2 * n + length))).collect();
+            spans.iter().for_each(|span| one_by_one.add(span.clone()));
+            at_once.add_all(spans);
+            prop_assert_eq!(at_once.spans, one_by_one.spans);
         }
 
         #[test]
