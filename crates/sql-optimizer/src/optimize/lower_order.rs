@@ -265,6 +265,20 @@ fn fetched(limit: Option<&Expr>, offset: Option<&Expr>) -> Option<Expr> {
             let sum = l.as_i64()?.checked_add(o.as_i64()?)?;
             (*ty == Type::Int8).then_some(Expr::Const(Datum::Int8(sum), *ty))
         }
-        _ => None,
+        (limit, Some(offset)) => sum_unless_huge(limit, offset),
     }
+}
+
+/// The sum of two counts that only the execution knows. It is NULL, which is no limit, if it could overflow.
+fn sum_unless_huge(limit: &Expr, offset: &Expr) -> Option<Expr> {
+    if [limit, offset].into_iter().any(|count| volatile(count) || count.calls_routine()) {
+        return None;
+    }
+    let call = |name: &str, a: &Expr, b: &Expr| {
+        let function = sql_eval::function::function(name, &[a.ty(), b.ty()])?;
+        Some(Expr::call(function, vec![a.clone(), b.clone()]))
+    };
+    let huge = Expr::Const(Datum::Int8(i32::MAX.into()), Type::Int8);
+    let fits = Expr::And(vec![call("int8lt", limit, &huge)?, call("int8lt", offset, &huge)?]);
+    Some(Expr::Case { whens: vec![(fits, call("int8pl", limit, offset)?)], otherwise: None, ty: Type::Int8 })
 }
