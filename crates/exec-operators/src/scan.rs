@@ -175,7 +175,7 @@ enum Source {
     Points(std::vec::IntoIter<Key>),
     /// The remaining spans of an index, and the current scan.
     Spans { left: std::vec::IntoIter<Span>, stream: Option<ScanStream> },
-    /// Spans in several shards, whose rows must come in the order of the index.
+    /// Spans in several shards or parts of the index, whose rows are merged.
     Merge(Box<ShardMerge>),
 }
 
@@ -336,10 +336,9 @@ impl Open {
         open.watch = Watch::begin(plan, open.program.as_mut(), &mut open.first_rows, cx);
         open.is_short = is_short(&plan.bounds, open.first_rows);
         if let Source::Spans { left, .. } = &open.source
-            && open.is_spread
-            && (plan.ordered || shards::is_merged(plan))
+            && (plan.merged_keys > 0 || open.is_spread && (plan.ordered || shards::is_merged(plan)))
         {
-            let merge = ShardMerge::new(left.as_slice().to_vec(), open.options())?;
+            let merge = ShardMerge::new(left.as_slice().to_vec(), open.options(), plan.merged_keys)?;
             open.source = Source::Merge(Box::new(merge));
         }
         Ok(open)

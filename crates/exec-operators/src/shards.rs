@@ -16,9 +16,9 @@ base::threshold! {
     MERGES_ALL: bool = false, Switch "test.merge_all_shard_scans", pinned false..=true;
 }
 
-/// Whether a scan of several shards must return its rows in the order of the index.
+/// Whether a scan must merge the rows of several shards, or of several parts of its index.
 pub(super) fn is_merged(scan: &Scan) -> bool {
-    scan.merges_shards() || (MERGES_ALL.get() && scan.shard_count().is_some())
+    scan.merged_keys > 0 || scan.merges_shards() || (MERGES_ALL.get() && scan.shard_count().is_some())
 }
 
 /// The shard of a key; 0 outside of shards.

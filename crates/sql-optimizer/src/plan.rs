@@ -276,6 +276,9 @@ pub struct Scan {
     pub first_rows: Option<u64>,
     /// The order of the index must be kept.
     pub ordered: bool,
+    /// Each bound fixes so many of the first keys, and the rows of all bounds are merged by the keys after these. Rows
+    /// that tie in those come in the order of the first keys.
+    pub merged_keys: usize,
     /// A node above locks the rows, and skips those that are locked or have changed. Rows that it skips do not count
     /// as read.
     pub skips_locked: bool,

@@ -3,13 +3,16 @@
 //! Each span is sorted in itself. Its program also returns the key columns, and the gateway encodes these again, so rows
 //! are compared exactly as the index compares them. A span begins only when its bound is reached: under
 //! `tenant IN (1, 2) ORDER BY tenant LIMIT 1`, the rows of tenant 2 stay out of the read set.
+//!
+//! It also merges parts of an index outside of shards, by the keys after their first ones ([`sql::plan::Scan::merged_keys`]).
+//! All those spans begin at once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::memory::Reservation;
 use base::{Key, Span};
-use datum::{Batch, Error, Result, RowLayout, Shards};
+use datum::{Batch, Datum, Error, Result, RowLayout, Shards};
 use exec_state::basics::error::{corrupt, out_of_memory};
 use proto::{LockOptions, ScanRows};
 use sql_eval::program::Output;
@@ -38,6 +41,7 @@ pub(crate) struct ShardMerge {
     options: ScanOptions,
     /// The columns of the output. In a page, the key columns follow them.
     width: usize,
+    merged_keys: usize,
     /// The spans that have not begun, in the order of their bounds.
     waiting: std::vec::IntoIter<Span>,
     /// The spans that have begun, by the key of their next row without its shard.
@@ -60,7 +64,7 @@ struct Cursor {
 
 impl ShardMerge {
     /// `options` are those that a scan of one span would have.
-    pub fn new(mut spans: Vec<Span>, mut options: ScanOptions) -> Result<ShardMerge> {
+    pub fn new(mut spans: Vec<Span>, mut options: ScanOptions, merged_keys: usize) -> Result<ShardMerge> {
         let Some(Program { layout, filter, output: Output::Rows(mut columns) }) =
             options.program.as_deref().cloned()
         else {
@@ -74,7 +78,7 @@ impl ShardMerge {
             true => spans.sort_by(|a, b| in_index(&b.end).cmp(in_index(&a.end))),
             false => spans.sort_by(|a, b| in_index(&a.start).cmp(in_index(&b.start))),
         }
-        let shards = layout.shards.map_or(1, |shards| usize::from(shards.count)).min(spans.len()).max(1);
+        let shards = layout.shards.map_or(spans.len(), |shards| usize::from(shards.count).min(spans.len())).max(1);
         let wanted = options.first_rows;
         let share = wanted.div_ceil(shards as u64).saturating_mul(2);
         options.first_rows = share.max(FIRST_ROWS_MIN.get()).min(wanted);
@@ -89,6 +93,7 @@ impl ShardMerge {
             layout,
             options,
             width,
+            merged_keys,
             waiting: spans.into_iter(),
             cursors: BTreeMap::new(),
             drained: None,
@@ -140,6 +145,7 @@ impl ShardMerge {
     fn due_span(&self) -> Option<&Span> {
         let mut keys = self.cursors.keys();
         self.waiting.as_slice().first().filter(|span| match self.options.reverse {
+            _ if self.merged_keys > 0 => true,
             true => keys.next_back().is_none_or(|key| in_index(&span.end) > key.as_bytes()),
             false => keys.next().is_none_or(|key| in_index(&span.start) <= key.as_bytes()),
         })
@@ -147,7 +153,14 @@ impl ShardMerge {
 
     async fn begin(&mut self, span: Span, cx: &mut Cx<'_>) -> Box<Cursor> {
         let later = self.waiting.as_slice();
-        cx.tx.read_first_pages(&span, &later[..later.len().min(self.window - 1)], &self.options).await;
+        let later = &later[..later.len().min(self.window - 1)];
+        // At this node, a plain call for each part costs less than a batch.
+        if self.merged_keys == 0
+            || cx.state.dry_run.is_some()
+            || later.iter().any(|span| cx.tx.is_far(&span.start, &span.end))
+        {
+            cx.tx.read_first_pages(&span, later, &self.options).await;
+        }
         let stream = cx.tx.scan(span, self.options.clone());
         Box::new(Cursor { stream, page: Batch::default(), at: 0, memory: cx.state.memory.reservation() })
     }
@@ -168,16 +181,30 @@ impl ShardMerge {
             return Ok(());
         }
         let values = cursor.page.row(cursor.at).get(self.width..).unwrap_or_default();
+        let key = self.merge_key(values)?;
+        match self.cursors.insert(Key::from(key), cursor) {
+            None => Ok(()),
+            Some(_) => Err(corrupt("two shards have a row with the same key")),
+        }
+    }
+
+    /// The bytes by which a row with these key columns is merged.
+    fn merge_key(&self, values: &[Datum]) -> Result<Vec<u8>> {
+        if self.merged_keys > 0 {
+            let columns = || self.layout.key.iter().zip(values);
+            let mut key = Vec::with_capacity(48);
+            for (column, value) in columns().skip(self.merged_keys).chain(columns().take(self.merged_keys)) {
+                column.encode(value, &mut key)?;
+            }
+            return Ok(key);
+        }
         let mut key = self.layout.encode_key_prefix(values)?;
         if self.layout.regions().is_some() {
             // An old snapshot can have a key in one region, and the transaction's own row with that key in another.
             key.extend_from_within(Shards::KEY_BYTES);
         }
         key.drain(..Shards::KEY_BYTES.end);
-        match self.cursors.insert(Key::from(key), cursor) {
-            None => Ok(()),
-            Some(_) => Err(corrupt("two shards have a row with the same key")),
-        }
+        Ok(key)
     }
 }
 

@@ -28,6 +28,10 @@ const NARROW: f64 = 0.8;
 const MERGE: f64 = 1.0;
 /// An OR with at most so many parts is used whenever it bounds more keys.
 const FEW_PARTS: usize = 8;
+/// A merge of the parts of an index holds some rows of each, so there must not be more parts than this.
+const MERGED_PARTS_MAX: usize = 128;
+/// The entries that such a merge reads from each part, at least.
+const ENTRIES_OF_PART: f64 = 4.0;
 
 /// A way to read a table.
 pub(super) struct Path {
@@ -38,6 +42,8 @@ pub(super) struct Path {
     pub(super) sorted: usize,
     /// The first of these keys that the index has with its [padding](super::padding), so that runs must be sorted.
     pub(super) padded: Option<usize>,
+    /// See [`Scan::merged_keys`](crate::plan::Scan::merged_keys).
+    pub(super) merged_keys: usize,
     /// Which of the conditions narrow the scan.
     pub(super) used: Vec<usize>,
     /// Which of the conditions the bounds enforce.
@@ -69,6 +75,7 @@ impl Path {
             reverse: false,
             sorted: 0,
             padded: None,
+            merged_keys: 0,
             used,
             enforced,
             is_one_row: false,
@@ -193,7 +200,9 @@ pub(super) fn with_signature(
     for (index, enforced) in wanted.indexes().filter(|(index, _)| index.is_ordered()) {
         // The ORs that bound it: none, one, or all.
         for some in [&unions[..0], &unions[..]].into_iter().chain(unions.chunks(1)) {
-            paths.extend(path(planner, wanted, index, &sargs, some, enforced.clone()));
+            for merges in [false, true] {
+                paths.extend(path(planner, wanted, index, &sargs, some, enforced.clone(), Some(merges)));
+            }
         }
     }
     let fits = |path: &Path| path.signature(wanted.table) == signature;
@@ -206,7 +215,7 @@ pub(super) fn ordered_paths(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> 
     let (sargs, unions) = (sargs::of(wanted, wanted.conds, 0), Union::all(wanted));
     let mut paths = Vec::new();
     for (index, enforced) in wanted.indexes().filter(|(index, _)| index.is_ordered()) {
-        paths.extend(path(planner, wanted, index, &sargs, &unions, enforced));
+        paths.extend(path(planner, wanted, index, &sargs, &unions, enforced, None));
         if paths.first().is_some_and(|first| is_point(planner, wanted, first)) {
             break;
         }
@@ -228,7 +237,7 @@ pub(super) fn choose_lookup(planner: &Planner<'_>, wanted: &ScanRequest<'_>, joi
     let mut sargs = sargs::of(wanted, wanted.conds, 0);
     sargs.retain(|sarg| matches!(sarg.test, Test::Equal(_)));
     let ordered = wanted.indexes().filter(|(index, _)| index.is_ordered());
-    let paths = ordered.filter_map(|(index, enforced)| path(planner, wanted, index, &sargs, &[], enforced));
+    let paths = ordered.filter_map(|(index, enforced)| path(planner, wanted, index, &sargs, &[], enforced, None));
     let joins = |cond: &usize| *cond < joining && sargs.iter().any(|sarg| sarg.cond == *cond);
     cheapest(planner, wanted, paths.filter(|path| path.used.iter().any(joins)))
 }
@@ -269,6 +278,7 @@ fn keys(wanted: &ScanRequest<'_>, index: &IndexDescriptor) -> Option<Vec<Key>> {
     layout::sort_keys(wanted.table, index).into_iter().enumerate().map(key).collect()
 }
 
+/// `merges`: whether the parts of the index are merged if that gives the order. With `None` the estimates decide.
 fn path(
     planner: &Planner<'_>,
     wanted: &ScanRequest<'_>,
@@ -276,6 +286,7 @@ fn path(
     sargs: &[Sarg],
     unions: &[Union<'_>],
     in_predicate: Vec<usize>,
+    merges: Option<bool>,
 ) -> Option<Path> {
     let keys = keys(wanted, index)?;
     let declared = index.keys.len();
@@ -328,21 +339,35 @@ fn path(
 
     // Every bucket has its own order.
     let is_sorted = index.buckets.is_none() || (ranges.bounds.len() == 1 && is_complete(&ranges));
-    let IndexOrder { mut sorted, reverse, padded } =
-        if is_sorted { order_of(wanted, index, &keys, sargs) } else { IndexOrder::default() };
+    let rest = (0..wanted.conds.len()).filter(|i| !ranges.used.contains(i));
+    let rest = planner.selectivity_of_all(rest.map(|i| &wanted.conds[i]));
+    let parts = ranges.bounds.len() as f64;
+    let mut order = if is_sorted { order_of(wanted, index, &keys, sargs, 0) } else { IndexOrder::default() };
+    let ends_early = |first: f64| 2.0 * (first + ENTRIES_OF_PART * parts) < matched * rest;
+    if order.sorted == 0
+        && !planner.locks_rows
+        && wanted.rows.is_some_and(|first| merges.unwrap_or_else(|| ends_early(first)))
+        && let Some(merged) = merged_order(wanted, index, &keys, sargs, &ranges.bounds)
+    {
+        order = merged;
+    }
+    let IndexOrder { mut sorted, reverse, padded, merged_keys } = order;
     if sorted < wanted.order.len() && (wanted.rows.is_none() || !planner.settings.incremental_sort) {
         sorted = 0;
     }
     let padded = padded.filter(|at| *at < sorted);
-    let rest = (0..wanted.conds.len()).filter(|i| !ranges.used.contains(i));
-    let rest = planner.selectivity_of_all(rest.map(|i| &wanted.conds[i]));
-    // A merge needs a row of each other shard before it returns its first one.
-    let other_shards = if sorted > 0 { shards(&ranges) - 1.0 } else { 0.0 };
+    let merged_keys = if sorted > 0 { merged_keys } else { 0 };
+    // A merge needs a row of each other shard or part before it returns its first one.
+    let others = match (sorted, merged_keys) {
+        (0, _) => 0.0,
+        (_, 0) => shards(&ranges) - 1.0,
+        _ => parts - 1.0,
+    };
     let mut scanned = matched;
     if let Some(first) = wanted.rows.filter(|_| sorted > 0 || wanted.order.is_empty()) {
         let run = padded.map(|at| at + 1).or((sorted < wanted.order.len()).then_some(sorted));
         let ties = run.map_or(0.0, |keys| planner.ties(matched, &wanted.order[..keys]));
-        scanned = scanned.min((first + other_shards) / rest + ties).max(1.0);
+        scanned = scanned.min((first + others) / rest + ties).max(1.0);
     }
     let primary = layout::is_primary_index(wanted.table, index.id);
     let covering = primary || {
@@ -366,7 +391,7 @@ fn path(
     };
     let is_sequential = primary && ranges.depth() == 0 && sorted == 0;
     let is_enabled = if is_sequential { planner.settings.seqscan } else { planner.settings.indexscan };
-    let merge = if other_shards > 0.0 { MERGE * scanned * rest } else { 0.0 };
+    let merge = if others > 0.0 { MERGE * scanned * rest } else { 0.0 };
     let cost = SEEK * seeks(&ranges) + scanned * per_row + merge + penalty(is_enabled);
     let sort = wanted.sort_cost(planner, sorted, scanned * rest);
     let Ranges { bounds, used, enforced } = ranges;
@@ -376,6 +401,7 @@ fn path(
         reverse: reverse && sorted > 0,
         sorted,
         padded,
+        merged_keys,
         used,
         enforced,
         is_one_row,
@@ -410,16 +436,48 @@ struct IndexOrder {
     sorted: usize,
     reverse: bool,
     padded: Option<usize>,
+    merged_keys: usize,
 }
 
-fn order_of(wanted: &ScanRequest<'_>, index: &IndexDescriptor, keys: &[Key], sargs: &[Sarg]) -> IndexOrder {
+/// The order that a merge of these parts of an index gives, as for `a IN (1, 2) ORDER BY b` with the keys `(a, b)`.
+fn merged_order(
+    wanted: &ScanRequest<'_>,
+    index: &IndexDescriptor,
+    keys: &[Key],
+    sargs: &[Sarg],
+    parts: &[KeyBounds],
+) -> Option<IndexOrder> {
+    let table = wanted.table;
+    let fixed = parts.iter().map(|part| part.eq.len()).min()?;
+    let has_one_order = index.buckets.is_none() && table.sharding.is_none() && table.region_column().is_none();
+    // Whole unique keys are read one by one, and an array may have any number of elements.
+    let are_few_spans = (2..=MERGED_PARTS_MAX).contains(&parts.len())
+        && parts.iter().all(|part| part.any.is_none())
+        && !((index.unique || layout::is_primary_index(table, index.id)) && fixed >= index.keys.len());
+    if !has_one_order || !are_few_spans || wanted.order.is_empty() {
+        return None;
+    }
+    let orders = (1..=fixed).map(|count| order_of(wanted, index, keys, sargs, count));
+    orders.filter(|order| order.sorted > 0 && order.padded.is_none()).max_by_key(|order| order.sorted)
+}
+
+/// The order of the entries if so many of their first keys are left out.
+fn order_of(
+    wanted: &ScanRequest<'_>,
+    index: &IndexDescriptor,
+    keys: &[Key],
+    sargs: &[Sarg],
+    merged_keys: usize,
+) -> IndexOrder {
+    let first = |sorted: usize, reverse: bool, padded| IndexOrder { sorted, reverse, padded, merged_keys };
     let tests = |column: usize| sargs.iter().filter(move |sarg| sarg.column == column).map(|sarg| &sarg.test);
     let is_constant = |column| tests(column).any(|test| matches!(test, Test::Equal(_) | Test::Null));
     let may_be_null =
         |column: usize| wanted.is_nullable(column) && tests(column).all(|test| matches!(test, Test::Null));
     let declared = &keys[..index.keys.len()];
     let is_unique = index.unique && !declared.iter().any(|key| may_be_null(key.column));
-    let mut keys = if is_unique { declared } else { keys }.iter().filter(|key| !is_constant(key.column));
+    let keys = if is_unique { declared } else { keys };
+    let mut keys = keys.iter().skip(merged_keys).filter(|key| !is_constant(key.column));
     let (mut reverse, mut padded) = (None, None);
     for (at, wish) in wanted.order.iter().enumerate() {
         let column = wanted.position(&wish.expr);
@@ -427,28 +485,28 @@ fn order_of(wanted: &ScanRequest<'_>, index: &IndexDescriptor, keys: &[Key], sar
         if column.into_iter().chain(with_padding).any(is_constant) {
             continue;
         }
-        // The keys so far identify a row, so further sort keys change nothing.
-        let Some(key) = keys.next() else { break };
+        let key = match keys.next() {
+            Some(key) => key,
+            // The keys so far identify a row, so further sort keys change nothing.
+            None if merged_keys == 0 => break,
+            None => return reverse.map_or_else(IndexOrder::default, |reverse| first(at, reverse, padded)),
+        };
         let turned = key.desc != wish.desc;
         let nulls_fit = !may_be_null(key.column) || (key.nulls_first != wish.nulls_first) == turned;
         if ![column, with_padding].contains(&Some(key.column))
             || !nulls_fit
             || reverse.is_some_and(|r| r != turned)
         {
-            return reverse.map_or_else(IndexOrder::default, |reverse| IndexOrder {
-                sorted: at,
-                reverse,
-                padded,
-            });
+            return reverse.map_or_else(IndexOrder::default, |reverse| first(at, reverse, padded));
         }
         reverse = Some(turned);
         if with_padding == Some(key.column) {
             padded.get_or_insert(at);
             // Values of several lengths can be equal without being the same key.
             if wanted.ty(key.column).has_any_padding() {
-                return IndexOrder { sorted: at + 1, reverse: turned, padded };
+                return first(at + 1, turned, padded);
             }
         }
     }
-    IndexOrder { sorted: wanted.order.len(), reverse: reverse.unwrap_or(false), padded }
+    first(wanted.order.len(), reverse.unwrap_or(false), padded)
 }

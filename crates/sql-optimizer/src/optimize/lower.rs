@@ -543,6 +543,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 (rows.ceil() as u64).saturating_add(path.padded.map_or(0, |_| padding::ROWS_AHEAD))
             }),
             ordered: path.sorted > 0,
+            merged_keys: path.merged_keys,
             skips_locked: *skips_locked,
             search,
             keys_only: false,

@@ -366,6 +366,7 @@ impl Lowering<'_, '_> {
             limit: None,
             first_rows: None,
             ordered: false,
+            merged_keys: 0,
             skips_locked: *skips_locked,
             search: None,
             keys_only: false,

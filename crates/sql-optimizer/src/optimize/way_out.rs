@@ -164,8 +164,9 @@ fn drops_rows(plan: &Plan) -> bool {
 fn expose_keys(planner: &Planner<'_>, rel: &mut Rel, scan: &Scan) -> Option<Vec<SortKey>> {
     with_stack(|| match rel {
         Rel::Scan { table, cols, .. } if table.id == scan.table.id => {
-            let keys = layout::sort_keys(table, table.index(scan.index)?).into_iter();
-            let columns = keys.filter_map(|key| {
+            let mut keys = layout::sort_keys(table, table.index(scan.index)?);
+            keys.rotate_left(scan.merged_keys);
+            let columns = keys.into_iter().filter_map(|key| {
                 let IndexKeyKind::Column(id) = key.what else { return None };
                 let expr = planner.col(*cols.get(table.column_ordinal(id)?)?);
                 Some(SortKey {

@@ -758,6 +758,9 @@ impl<'p> Shape<'p> {
         if let Some(condition) = condition {
             shown.properties.push(("Index Cond", text(condition)));
         }
+        if scan.merged_keys > 0 {
+            shown.properties.push(("Merged Parts", text(scan.bounds.len().to_string())));
+        }
         if let Some(regions) = scan.regions_read() {
             shown.properties.push(("Regions", text(regions)));
         }
