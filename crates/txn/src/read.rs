@@ -141,7 +141,8 @@ impl Transaction {
                 if !untracked {
                     // A load of consecutive numbers then adds one span, and not one for each row.
                     let runs = ask.chunk_by(|a, b| is_successor(&keys[*a], &keys[*b]));
-                    let spans = runs.map(|run| Span::new(keys[run[0]].clone(), keys[run[run.len() - 1]].next()));
+                    let spans =
+                        runs.map(|run| Span::new(keys[run[0]].clone(), keys[run[run.len() - 1]].next()));
                     let guard = (!options.plain).then_some(GuardKind::Unchanged);
                     match ask.len() >= TRACKED_TOGETHER.get() {
                         true => self.track_all(spans.collect(), guard),

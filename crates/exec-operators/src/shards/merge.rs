@@ -78,7 +78,8 @@ impl ShardMerge {
             true => spans.sort_by(|a, b| in_index(&b.end).cmp(in_index(&a.end))),
             false => spans.sort_by(|a, b| in_index(&a.start).cmp(in_index(&b.start))),
         }
-        let shards = layout.shards.map_or(spans.len(), |shards| usize::from(shards.count).min(spans.len())).max(1);
+        let shards =
+            layout.shards.map_or(spans.len(), |shards| usize::from(shards.count).min(spans.len())).max(1);
         let wanted = options.first_rows;
         let share = wanted.div_ceil(shards as u64).saturating_mul(2);
         options.first_rows = share.max(FIRST_ROWS_MIN.get()).min(wanted);

@@ -16,10 +16,13 @@ base::threshold! {
 
 /// Replaces parameters, registers and stable parts of an expression by their values.
 pub fn fold(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
+    // A correlated subquery would make its sets again for each outer row. But an array in a register is new each time.
+    let is_outer_array =
+        |part: &Expr| matches!(part, Expr::AnyAll { array, .. } if matches!(**array, Expr::Register(..)));
+    let makes_sets = eval.registers.is_empty() || expr.any(&is_outer_array);
     let expr = expr.substitute(eval.params, eval.registers);
     let expr = if expr.is_immutable() { expr } else { fold_beside_effects(&expr, eval)? };
-    // A correlated subquery would make its sets again for each outer row.
-    if !eval.registers.is_empty() || !expr.any(&|part| matches!(part, Expr::AnyAll { .. })) {
+    if !makes_sets || !expr.any(&|part| matches!(part, Expr::AnyAll { .. })) {
         return Ok(expr);
     }
     Ok(expr.transform(&mut |part| match &part {

@@ -237,7 +237,8 @@ pub(super) fn choose_lookup(planner: &Planner<'_>, wanted: &ScanRequest<'_>, joi
     let mut sargs = sargs::of(wanted, wanted.conds, 0);
     sargs.retain(|sarg| matches!(sarg.test, Test::Equal(_)));
     let ordered = wanted.indexes().filter(|(index, _)| index.is_ordered());
-    let paths = ordered.filter_map(|(index, enforced)| path(planner, wanted, index, &sargs, &[], enforced, None));
+    let paths =
+        ordered.filter_map(|(index, enforced)| path(planner, wanted, index, &sargs, &[], enforced, None));
     let joins = |cond: &usize| *cond < joining && sargs.iter().any(|sarg| sarg.cond == *cond);
     cheapest(planner, wanted, paths.filter(|path| path.used.iter().any(joins)))
 }
@@ -449,7 +450,8 @@ fn merged_order(
 ) -> Option<IndexOrder> {
     let table = wanted.table;
     let fixed = parts.iter().map(|part| part.eq.len()).min()?;
-    let has_one_order = index.buckets.is_none() && table.sharding.is_none() && table.region_column().is_none();
+    let has_one_order =
+        index.buckets.is_none() && table.sharding.is_none() && table.region_column().is_none();
     // Whole unique keys are read one by one, and an array may have any number of elements.
     let are_few_spans = (2..=MERGED_PARTS_MAX).contains(&parts.len())
         && parts.iter().all(|part| part.any.is_none())

@@ -58,9 +58,11 @@ pub(super) enum Topic {
     GroupExtremes,
     /// The only row of one input bounds the scan of the other.
     OneRow,
+    /// The rows of a subquery below OR become an array, which bounds a scan.
+    InAsArray,
 }
 
-const TOPICS: usize = Topic::OneRow as usize + 1;
+const TOPICS: usize = Topic::InAsArray as usize + 1;
 
 /// For each topic, where its next decision is searched among those of the pin.
 pub(super) type Positions = [usize; TOPICS];

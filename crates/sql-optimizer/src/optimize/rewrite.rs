@@ -243,7 +243,12 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
                     up.extend(down);
                     push(planner, joined, up)
                 }
-                Err((inner, kind)) => without_join(planner, input, inner, kind, [down, up]),
+                Err((inner, kind)) => {
+                    match subquery_bounds::in_as_array(planner, &input, (&inner, &kind), &mut up, &down) {
+                        Some((inner, kind)) => result_first(planner, input, inner, kind, [down, up].concat()),
+                        None => without_join(planner, input, inner, kind, [down, up]),
+                    }
+                }
             }
         }
         ApplyUse::Lateral { outer, on } => {

@@ -6,17 +6,26 @@
 //! ```
 
 use catalog::IndexKeyKind;
+use datum::Type;
 use sql_eval::Expr;
 use sql_eval::function::Comparison;
 use sql_parser::stack::with_stack;
 
+use super::cardinality::parts;
 use super::decisions::Topic;
+use super::failures::subquery_can_fail;
 use super::rewrite::Columns;
+use super::sargs::is_alike;
 use super::subquery::may_fail;
 use super::tree_scan::scan_and_filter;
 use super::{Planner, filtered};
-use crate::logical::{ApplyUse, ColId, Rel, expr_cols, is_leakproof, strip, volatile};
+use crate::logical::{ApplyUse, ColId, Rel, expr_cols, is_leakproof, strip, varies, volatile};
 use crate::plan::JoinKind;
+
+/// A lookup for an element of an array costs about as much as a scan of so many rows.
+const ROWS_PER_ELEMENT: f64 = 8.0;
+/// A subquery that is expected to have more rows does not become an array.
+const ELEMENTS_MAX: f64 = 10_000.0;
 
 /// Whether an index may serve a condition on the rows `own`, once the result `out` of this subquery is known.
 /// `conds` may read that result, and `others` do not.
@@ -60,6 +69,60 @@ pub(super) fn after_one_row(planner: &Planner<'_>, join: &Rel) -> Option<Rel> {
             kind: ApplyUse::Lateral { outer: false, on: None },
         })
     })
+}
+
+/// `id = 1 OR id IN (subquery)` with `= ANY (ARRAY(subquery))`, if an index may then serve each branch. Changes that one
+/// of `conds`, and returns the new subquery. `others` are the remaining conditions on `input`.
+pub(super) fn in_as_array(
+    planner: &mut Planner<'_>,
+    input: &Rel,
+    (inner, kind): (&Rel, &ApplyUse),
+    conds: &mut [Expr],
+    others: &[Expr],
+) -> Option<(Rel, ApplyUse)> {
+    let ApplyUse::Any { out, test: Expr::Call { function, args, .. }, all: false } = kind else {
+        return None;
+    };
+    let (Some(Comparison::Eq), [key, value]) = (function.comparison, &args[..]) else { return None };
+    let (Rel::Scan { .. }, filter) = scan_and_filter(input) else { return None };
+    let (own, theirs) = (Columns::of(input), Columns::of(inner));
+    let Some(Type::Array(element)) = value.ty().array_of() else { return None };
+    // It runs before the first row is read, and in any case.
+    let runs_first = inner.free_cols().is_empty()
+        && !(varies(inner) || planner.acts(inner) || subquery_can_fail(inner, kind))
+        && !inner.any(&|node| matches!(node, Rel::CteScan { .. }));
+    let is_plain = is_alike(key.ty(), value.ty())
+        && own.has_all(key)
+        && theirs.has_all(value)
+        && may_be_key(planner, key, &own)
+        && planner.uses.get(out) == Some(&1)
+        && !planner.read_through.contains(out)
+        && !conds.iter().chain(others).chain(filter).any(volatile);
+    if !runs_first || !is_plain {
+        return None;
+    }
+    let is_result = |branch: &Expr| matches!(branch, Expr::Column(id, _) if id == out);
+    let branches = conds.iter_mut().find_map(|cond| match cond {
+        Expr::Or(branches) if branches.iter().any(is_result) => Some(branches),
+        _ => None,
+    })?;
+    let is_value = |expr: &Expr| !own.touches(expr);
+    let has_few_rows = || {
+        let rows = planner.estimate_where(input, parts(others), &[]).rows;
+        planner.rows(inner) <= (rows / ROWS_PER_ELEMENT).min(ELEMENTS_MAX)
+    };
+    if !branches.iter().all(|branch| is_result(branch) || tests_key(planner, branch, &own, &is_value))
+        || !planner.decisions.decide(Topic::InAsArray, has_few_rows)
+    {
+        return None;
+    }
+    let (item, array) = (planner.new_col("key", value.ty()), planner.new_col("array", Type::Array(element)));
+    let (left, function) = (Box::new(key.clone()), *function);
+    let branch = branches.iter_mut().find(|branch| is_result(branch))?;
+    *branch = Expr::AnyAll { left, function, array: Box::new(planner.col(array)), all: false };
+    planner.uses.insert(array, 1);
+    let items = Rel::Project { input: Box::new(inner.clone()), exprs: vec![(item, value.clone())] };
+    Some((items, ApplyUse::Array(array, element)))
 }
 
 /// Whether a part of a condition applies an operator to a value and to something that may be the key of an index.
