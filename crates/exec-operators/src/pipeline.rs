@@ -181,7 +181,12 @@ impl Pipeline {
         let mut spans = narrow_spans(spans, &layout, &key_filters, &cx.eval())?;
         spans.retain(|span| shards::is_read(&span.start, cx));
         cx.require_home_spans(&scan.table, &spans, crate::homes::Access::Read)?;
-        let is_far = spans.iter().any(|span| cx.tx.is_far(&span.start, &span.end));
+        let mut is_far = spans.iter().any(|span| cx.tx.is_far(&span.start, &span.end));
+        // A scan that ends early would ask ranges for marks that it never reads.
+        if is_far && scan.first_rows.is_none() {
+            cx.tx.mark_ranges(&spans).await;
+            is_far = spans.iter().any(|span| cx.tx.is_far(&span.start, &span.end));
+        }
         Ok(Some(Box::new(Pipeline {
             span_rows: plan.cost / spans.len().max(1) as f64,
             reverse: scan.reverse,

@@ -95,6 +95,11 @@ pub trait KvSender: Send + Sync + 'static {
         Box::pin(std::future::ready(BatchResponse::default()))
     }
 
+    /// Gets the [marks](ReadOptions::marks) that reads of these spans would ask for, all at once.
+    fn mark_ranges<'a>(&'a self, _spans: &'a [Span], _read: &'a ReadOptions) -> BoxFuture<'a, ()> {
+        Box::pin(std::future::ready(()))
+    }
+
     /// Whether any request has gone to another node. If not, [`KvSender::far_ranges`] is 0.
     fn is_spread(&self) -> bool {
         false

@@ -781,6 +781,10 @@ impl KvSender for Router {
         Box::pin(self.batch(batch))
     }
 
+    fn mark_ranges<'a>(&'a self, spans: &'a [Span], read: &'a proto::ReadOptions) -> BoxFuture<'a, ()> {
+        Box::pin(self.ask_for_marks(spans, read))
+    }
+
     fn is_spread(&self) -> bool {
         self.0.is_spread.load(Ordering::Relaxed)
     }

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use proto::{Marks, ReadOptions};
+use base::Span;
+use proto::{BoxFuture, Marks, ReadOptions};
 
 use crate::transaction::Transaction;
 use crate::view::Snapshot;
@@ -49,6 +50,15 @@ impl Transaction {
     #[inline]
     pub fn pause_query(&mut self) {
         self.query.long_from = None;
+    }
+
+    /// In a long query, lets the followers on this node serve these spans. Their ranges then count as near.
+    pub fn mark_ranges<'a>(&'a mut self, spans: &'a [Span]) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let Some(snapshot) = self.view.snapshot.filter(|_| !self.is_dry_run()) else { return };
+            let read = self.query_options(snapshot);
+            self.coordinator.sender.mark_ranges(spans, &read).await;
+        })
     }
 
     /// [`Transaction::read_options`] for a read that may be part of a long query.

@@ -1,9 +1,15 @@
 //! The reads of a long query at this node's own replicas, under marks (FR5).
 
 use base::Span;
+use futures::future::join_all;
 use proto::{Mark, MarkRequest, Marks, RangeDescriptor, ReadOptions, Request, Response};
 
 use super::{Answer, Router};
+
+base::threshold! {
+    /// The ranges that a query asks for marks at once.
+    ASKED_MAX: usize = 64, Count "marks.ranges_at_once", drawn 1..=4;
+}
 
 impl Router {
     /// Whether [`Router::read_marked`] is worth a try.
@@ -26,6 +32,20 @@ impl Router {
             marks.forget(range);
         }
         answer
+    }
+
+    /// See [`proto::KvSender::mark_ranges`].
+    pub(super) async fn ask_for_marks(&self, spans: &[Span], read: &ReadOptions) {
+        let Some(marks) = read.usable_marks() else { return };
+        let mut parts = self.cut(spans, false).await.unwrap_or_default();
+        parts.retain(|(range, _)| self.wants_mark(range, read) && marks.get(range, read).is_none());
+        for some in parts.chunks(ASKED_MAX.get()) {
+            let mut calls = Vec::with_capacity(some.len());
+            for (range, _) in some {
+                calls.push(self.ask_for_mark(range, read, marks));
+            }
+            join_all(calls).await;
+        }
     }
 
     /// Nothing here searches for a leaseholder: the read itself does that, if there is no mark.

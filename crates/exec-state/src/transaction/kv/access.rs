@@ -93,6 +93,7 @@ pass_on! {
     // Which replicas serve the next reads.
     fn run_query(&mut self, expected_rows: u64);
     fn pause_query(&mut self);
+    fn mark_ranges<'a>(&'a mut self, spans: &'a [Span]) -> BoxFuture<'a, ()>;
 
     // Reads that are not added to the usage of their tables.
     fn scan_keys(&mut self, span: Span, options: ScanOptions) -> impl Future<Output = txn::Result<Vec<Key>>>;
