@@ -15,6 +15,7 @@ mod stages;
 use std::sync::Arc;
 
 use base::Span;
+use base::version::Version;
 use datum::{Result, RowLayout, Type};
 use exec_state::basics::bounds;
 use exec_state::node::hot_rows::ReadLocking;
@@ -24,6 +25,7 @@ use proto::BoxFuture;
 use sql::plan::{Plan, Scan, SortKey};
 use sql_eval::Expr;
 use sql_eval::aggregate::AggregateCall;
+use sql_eval::functions::zoned;
 use sql_eval::join::{ColumnFilter, JoinTable, KeyFilter};
 use sql_eval::program::{FAN_OUT_MAX, Output, Probe, ProbeKind, Ranking, STEPS_MAX, Step, TopN};
 
@@ -47,6 +49,8 @@ base::threshold! {
     /// The most memory of the hash tables that a scan sends to other nodes. Each request has a copy, and its receiver
     /// builds the tables again.
     FAR_TABLE_BYTES_MAX: usize = 2 << 20, Bytes "pushdown.remote_table_bytes", drawn 512..=(64 << 10);
+    /// Whether a large scan gets the session's time zone, so that `date_trunc` and casts of `timestamptz` run in it.
+    SENDS_TIME_ZONE: bool = true, Switch "pushdown.time_zone";
 }
 
 /// The future of [`super::Operator::pipeline`].
@@ -156,7 +160,7 @@ impl Pipeline {
             return Ok(None);
         }
         let table = cx.layout(&scan.table)?;
-        let filter = scan.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
+        let filter = scan.filter.as_ref().map(|filter| fold(filter, cx)).transpose()?;
         let mut needed = filter.as_ref().map(Expr::columns).unwrap_or_default();
         needed.extend(scan.output.iter().map(|ordinal| *ordinal as u32));
         let is_covered = table.index(scan.index).is_none_or(|index| {
@@ -344,9 +348,19 @@ impl Pipeline {
     }
 }
 
+/// Replaces what an expression takes from the session with constants, as far as that is possible.
+fn fold(expr: &Expr, cx: &Cx<'_>) -> Result<Expr> {
+    let eval = cx.eval();
+    let expr = pushdown::fold(expr, &eval)?;
+    if expr.is_immutable() || !SENDS_TIME_ZONE.get() || !cx.node.version.is_active(Version::RELEASE_0_6) {
+        return Ok(expr);
+    }
+    Ok(zoned::in_zone(&expr, &eval.settings().timezone))
+}
+
 /// An expression over these columns as one over the row of the program. `None` if a leaseholder cannot evaluate it.
 fn over_row(expr: &Expr, columns: &[Expr], cx: &Cx<'_>) -> Result<Option<Expr>> {
-    let expr = pushdown::fold(expr, &cx.eval())?;
+    let expr = fold(expr, cx)?;
     let is_sent = expr.is_immutable();
     let mut replace = |part: Expr| {
         let Expr::Column(at, ty) = part else { return part };

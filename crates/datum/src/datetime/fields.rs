@@ -8,7 +8,7 @@ use num_bigint::BigInt;
 use super::calendar::{
     Civil, DATE_INFINITY, DATE_NEG_INFINITY, JULIAN_2000, MICROS_PER_DAY, MICROS_PER_SECOND,
     TIMESTAMP_NEG_INFINITY, UNIX_TO_PG_SECONDS, civil_from_days, civil_from_timestamp, day_of_week,
-    day_of_year, is_infinite, iso_week, iso_week_start, timestamp_out_of_range,
+    day_of_year, is_infinite, is_timestamp, iso_week, iso_week_start, timestamp_out_of_range,
 };
 use super::interval_text::{Unit, unit};
 use super::{Interval, TimeZone};
@@ -293,19 +293,52 @@ fn truncation_unit(field: Field, name: &str, ty: &str) -> Result<Unit> {
     }
 }
 
-/// Cuts local time to a unit. Whether the unit is a day or more, so that the zone has to be looked up again.
-fn truncate(name: &str, ts: i64, ty: &str) -> Result<(i64, bool)> {
+/// The unit of `date_trunc`, for many values.
+#[derive(Clone, Copy, Debug)]
+pub struct Truncation(Unit);
+
+impl Truncation {
+    /// `None` if `date_trunc` fails with this name.
+    pub fn named(name: &str) -> Option<Truncation> {
+        truncation(name, "timestamp").ok()
+    }
+
+    /// Cuts a finite local time. `None` if the result is out of range.
+    #[inline]
+    pub fn of(self, ts: i64) -> Option<i64> {
+        let multiple = |micros: i64| ts.checked_sub(ts.rem_euclid(micros)).filter(|cut| is_timestamp(*cut));
+        match self.0 {
+            Unit::Microsecond => multiple(1),
+            Unit::Millisecond => multiple(1_000),
+            Unit::Second => multiple(MICROS_PER_SECOND),
+            Unit::Minute => multiple(60 * MICROS_PER_SECOND),
+            Unit::Hour => multiple(3_600 * MICROS_PER_SECOND),
+            Unit::Day => multiple(MICROS_PER_DAY),
+            longer => first_day(longer, &civil_from_timestamp(ts)).timestamp(),
+        }
+    }
+
+    /// Cuts a finite instant in a zone. For a day or more, the result may have another offset.
+    #[inline]
+    pub fn in_zone(self, ts: i64, zone: &TimeZone) -> Result<i64> {
+        let offset = i64::from(zone.offset_at(ts)) * MICROS_PER_SECOND;
+        let local = self.of(ts.saturating_add(offset)).ok_or_else(timestamp_out_of_range)?;
+        if self.0 >= Unit::Day { zone.to_utc(local) } else { Ok(local - offset) }
+    }
+}
+
+fn truncation(name: &str, ty: &str) -> Result<Truncation> {
     let (name, field) = find(name, ty)?;
-    let unit = truncation_unit(field, &name, ty)?;
-    let mut c = civil_from_timestamp(ts);
+    truncation_unit(field, &name, ty).map(Truncation)
+}
+
+/// The start of the day, or of the longer unit, that contains a time.
+fn first_day(unit: Unit, c: &Civil) -> Civil {
     let start = |year: i32, month: i32, day: i32| Civil { year, month, day, ..Civil::default() };
-    c = match unit {
-        Unit::Microsecond => c,
-        Unit::Millisecond => Civil { micros: c.micros / 1000 * 1000, ..c },
-        Unit::Second => Civil { micros: 0, ..c },
-        Unit::Minute => Civil { micros: 0, second: 0, ..c },
-        Unit::Hour => Civil { micros: 0, second: 0, minute: 0, ..c },
-        Unit::Day => start(c.year, c.month, c.day),
+    match unit {
+        Unit::Microsecond | Unit::Millisecond | Unit::Second | Unit::Minute | Unit::Hour | Unit::Day => {
+            start(c.year, c.month, c.day)
+        }
         Unit::Week => {
             let (year, week) = iso_week(c.days());
             let (year, month, day) = civil_from_days(iso_week_start(year, week));
@@ -329,8 +362,7 @@ fn truncate(name: &str, ts: i64, ty: &str) -> Result<(i64, bool)> {
             1,
             1,
         ),
-    };
-    Ok((c.timestamp().ok_or_else(timestamp_out_of_range)?, unit >= Unit::Day))
+    }
 }
 
 /// date_trunc(field, timestamp)
@@ -338,7 +370,7 @@ pub fn date_trunc(name: &str, ts: i64) -> Result<i64> {
     if is_infinite(ts) {
         return Ok(ts);
     }
-    truncate(name, ts, "timestamp without time zone").map(|(ts, _)| ts)
+    truncation(name, "timestamp without time zone")?.of(ts).ok_or_else(timestamp_out_of_range)
 }
 
 /// date_trunc(field, timestamptz), in a zone.
@@ -346,11 +378,7 @@ pub fn date_trunc_tz(name: &str, ts: i64, zone: &TimeZone) -> Result<i64> {
     if is_infinite(ts) {
         return Ok(ts);
     }
-    let (local, again) = truncate(name, zone.to_local(ts), "timestamp with time zone")?;
-    if again {
-        return zone.to_utc(local);
-    }
-    Ok(local - i64::from(zone.offset_at(ts)) * MICROS_PER_SECOND)
+    truncation(name, "timestamp with time zone")?.in_zone(ts, zone)
 }
 
 /// date_trunc(field, interval)

@@ -166,7 +166,7 @@ fn date_range() -> Error {
     Error::new(sqlstate::DATETIME_FIELD_OVERFLOW, "date out of range")
 }
 
-fn float(value: Option<Numeric>) -> Result<Option<f64>> {
+pub(super) fn float(value: Option<Numeric>) -> Result<Option<f64>> {
     match value {
         None => Ok(None),
         Some(Numeric::Infinity) => Ok(Some(f64::INFINITY)),

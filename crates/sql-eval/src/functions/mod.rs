@@ -43,6 +43,7 @@ pub mod session;
 pub(crate) mod sets;
 pub mod text;
 pub(crate) mod type_io;
+pub mod zoned;
 
 use datum::FormatSettings;
 use datum::error::{Error, Result};

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use datum::datetime::DayField;
+use datum::datetime::{DayField, TimeZone, Truncation};
 use datum::row::RowLayout;
 use datum::types::{ColumnType, Type};
 use datum::value::Datum;
@@ -18,6 +18,8 @@ use super::scalar::{Binary, Operator, Unary, trimmed};
 use crate::eval::is_padded;
 use crate::expr::{Expr, InList};
 use crate::function::{ArgType, Comparison, Function};
+use crate::functions::zoned;
+use crate::semantics::corrections::may_differ;
 
 /// A column has 4 KiB.
 const COLUMNS_MAX: usize = 512;
@@ -347,6 +349,10 @@ impl<'p> Compiler<'p> {
         if function.volatility == Volatility::Volatile {
             return None;
         }
+        if let Some((operation, time)) = of_time(function, args, kind) {
+            let time = self.value(time).filter(|node| Some(node.kind) == Kind::of(time.ty()))?;
+            return self.unary(kind, operation, time);
+        }
         // The legacy twin of a function has its name, and typed code.
         if let ([left, right], None) = (args, function.typed) {
             if let Some(comparison) = function.comparison {
@@ -378,7 +384,8 @@ impl<'p> Compiler<'p> {
                 }
             }
         }
-        if kind == Kind::Numeric && !SHORT_NUMERICS.contains(&function.name) {
+        let is_short = SHORT_NUMERICS.contains(&function.name) || std::ptr::eq(function, &zoned::EXTRACT);
+        if kind == Kind::Numeric && !is_short {
             return None;
         }
         let argument = |expr: &Expr| match expr {
@@ -402,6 +409,7 @@ impl<'p> Compiler<'p> {
                 (Type::Int2 | Type::Int4 | Type::Int8, Type::Float8) => {
                     return self.unary(kind, Unary::IntToFloat, input);
                 }
+                (Type::Timestamp, Type::Date) => return self.unary(kind, Unary::Date, input),
                 (Type::Bpchar, Type::Text | Type::Varchar) => return self.unary(kind, Unary::Trim, input),
                 _ => {}
             }
@@ -411,6 +419,31 @@ impl<'p> Compiler<'p> {
             Operation::Call(Callee::Cast { from, to, explicit }, vec![Argument::Computed(input)], kind),
         )
     }
+}
+
+/// The kernel of a function whose other arguments are constant units and zones, and its argument that is a time.
+fn of_time<'e>(function: &Function, args: &'e [Expr], result: Kind) -> Option<(Unary, &'e Expr)> {
+    use Datum::Text;
+    use Expr::Const;
+    let (operation, time, types) = match args {
+        // Another node sends the legacy twin of a function wherever both have the same results.
+        _ if function.typed.is_some() && may_differ(function, args) => return None,
+        [Const(Text(unit), _), time] if function.name == "date_trunc" => {
+            (Unary::Truncate(Truncation::named(unit)?, None), time, (Type::Timestamp, Kind::Timestamp))
+        }
+        [Const(Text(unit), _), time, Const(Text(zone), _)] if std::ptr::eq(function, &zoned::TRUNCATE) => {
+            let operation = Unary::Truncate(Truncation::named(unit)?, Some(TimeZone::parse_setting(zone)?));
+            (operation, time, (Type::TimestampTz, Kind::TimestampTz))
+        }
+        [time, Const(Text(zone), _)] if std::ptr::eq(function, &zoned::TO_LOCAL) => {
+            (Unary::ToLocal(TimeZone::parse_setting(zone)?), time, (Type::TimestampTz, Kind::Timestamp))
+        }
+        [Const(Text(zone), _), time] if function.name == "timezone" => {
+            (Unary::ToLocal(TimeZone::parse(zone).ok()?), time, (Type::TimestampTz, Kind::Timestamp))
+        }
+        _ => return None,
+    };
+    (types == (time.ty(), result)).then_some((operation, time))
 }
 
 /// The kernel of an operator with these kinds of parameters and of result.

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use datum::datetime::{DATE_INFINITY, DATE_NEG_INFINITY, DayField};
+use datum::datetime::{DATE_INFINITY, DATE_NEG_INFINITY, DayField, TimeZone, Truncation, is_infinite, timestamp_to_date, utc_to_local};
 use datum::numeric::Decimal;
 use datum::value::Datum;
 
@@ -27,6 +27,12 @@ pub(super) enum Unary {
     Moment,
     /// `extract` from a date.
     Extract(DayField),
+    /// `date_trunc`, with a zone for a `timestamptz`.
+    Truncate(Truncation, Option<TimeZone>),
+    /// The local time of a `timestamptz`.
+    ToLocal(TimeZone),
+    /// The date of a timestamp.
+    Date,
     Like {
         pattern: Pattern,
         negated: bool,
@@ -129,6 +135,13 @@ impl Unary {
                 DATE_INFINITY | DATE_NEG_INFINITY => None,
                 date => Cell::decimal(Decimal::of(&field.of(date)?)?),
             }),
+            Unary::Truncate(unit, zone) => cells.map(|a| match zone {
+                _ if is_infinite(a.word) => Some(a),
+                Some(zone) => unit.in_zone(a.word, zone).ok().map(Cell::int),
+                None => unit.of(a.word).map(Cell::int),
+            }),
+            Unary::ToLocal(zone) => cells.map(|a| utc_to_local(a.word, zone).ok().map(Cell::int)),
+            Unary::Date => cells.map(|a| Some(Cell::int(timestamp_to_date(a.word).ok()?.into()))),
             Unary::Like { pattern, negated } => {
                 cells.map(|a| Some(Cell::bool(pattern.matches(rows.text(a))? != *negated)))
             }
