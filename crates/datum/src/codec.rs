@@ -575,7 +575,7 @@ fn put_jsonb(out: &mut Vec<u8>, value: &Jsonb) {
     }
 }
 
-fn take_jsonb(input: &mut &[u8], depth: usize) -> Decoded<Jsonb> {
+pub(crate) fn take_jsonb(input: &mut &[u8], depth: usize) -> Decoded<Jsonb> {
     if depth > DEPTH_MAX {
         return Err(DecodeError("jsonb is nested too deep"));
     }

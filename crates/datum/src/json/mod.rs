@@ -4,6 +4,7 @@
 //! are numeric, keys are unique and sorted as PostgreSQL sorts them (shorter ones first, then by bytes).
 
 mod parse;
+mod stored;
 
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
@@ -14,6 +15,7 @@ use crate::error::Result;
 use crate::hash::hash_text;
 use crate::numeric::Numeric;
 pub use parse::validate;
+pub use stored::StoredJsonb;
 
 /// Most levels of a document. They are limited because the parser and all code that walks the tree recurse.
 pub const DEPTH_MAX: usize = 1000;

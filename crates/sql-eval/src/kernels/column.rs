@@ -31,6 +31,8 @@ pub(crate) enum Kind {
     Numeric,
     Text,
     Uuid,
+    /// The [stored bytes](super::documents). Such cells neither compare nor hash, so no type has this kind.
+    Jsonb,
 }
 
 /// How cells hold the values of a kind, and so how they compare.
@@ -96,7 +98,7 @@ impl Kind {
         match self {
             Kind::Float4 | Kind::Float8 => Form::Float,
             Kind::Numeric => Form::Decimal,
-            Kind::Text | Kind::Uuid => Form::Bytes,
+            Kind::Text | Kind::Uuid | Kind::Jsonb => Form::Bytes,
             _ => Form::Word,
         }
     }
@@ -146,6 +148,8 @@ impl Kind {
             // A text was checked when its cell was made, and a uuid has sixteen bytes.
             Kind::Text => Datum::text(std::str::from_utf8(rows.text(cell)).unwrap_or_default()),
             Kind::Uuid => Datum::Uuid(rows.text(cell).try_into().unwrap_or_default()),
+            // Only calls get documents, and they decode them in a way that can give up.
+            Kind::Jsonb => Datum::Null,
         }
     }
 }

@@ -10,6 +10,7 @@ use datum::value::Datum;
 use datum::volatility::Volatility;
 
 use super::column::{BATCH_ROWS, Cell, Form, Frame, Kind};
+use super::documents::Path;
 use super::like::Pattern;
 use super::load::{Load, Loader, Loads};
 use super::node::{Argument, Callee, Node, Operation};
@@ -141,11 +142,38 @@ impl<'p> Compiler<'p> {
     }
 
     pub fn value(&mut self, expr: &Expr) -> Option<Node> {
+        self.nested(|compiler| compiler.node(expr))
+    }
+
+    /// A value for a call, a cast or IS NULL. Only these take a document.
+    fn argument(&mut self, expr: &Expr) -> Option<Node> {
+        if expr.ty() == Type::Jsonb { self.document(expr) } else { self.value(expr) }
+    }
+
+    /// A column of the type `jsonb`, or a field of it.
+    fn document(&mut self, expr: &Expr) -> Option<Node> {
+        let node = match expr {
+            Expr::Column(place, ty) => self.column(*place, *ty)?,
+            Expr::Call { function, args, .. } => {
+                let (path, document) = Path::of(function, args)?;
+                self.field(path, document)?
+            }
+            _ => return None,
+        };
+        (node.kind == Kind::Jsonb).then_some(node)
+    }
+
+    fn field(&mut self, path: Path, document: &Expr) -> Option<Node> {
+        let document = self.nested(|compiler| compiler.document(document))?;
+        self.unary(if path.is_text { Kind::Text } else { Kind::Jsonb }, Unary::Field(path), document)
+    }
+
+    fn nested(&mut self, compile: impl FnOnce(&mut Self) -> Option<Node>) -> Option<Node> {
         if self.depth == DEPTH_MAX {
             return None;
         }
         self.depth += 1;
-        let node = self.node(expr);
+        let node = compile(self);
         self.depth -= 1;
         node
     }
@@ -188,7 +216,7 @@ impl<'p> Compiler<'p> {
                 let cell = kind.cell(value, &mut self.rows)?;
                 self.constant(kind, cell)
             }
-            Expr::Column(place, ty) => self.column(*place, *ty),
+            Expr::Column(place, ty) => self.column(*place, *ty).filter(|node| node.kind != Kind::Jsonb),
             Expr::Call { function, args, ty } => self.call(function, args, Kind::of(*ty)?),
             Expr::Cast { expr, to, explicit } => self.cast(expr, *to, *explicit),
             Expr::And(parts) | Expr::Or(parts) => {
@@ -199,7 +227,7 @@ impl<'p> Compiler<'p> {
                 self.condition(inner).and_then(|inner| self.unary(Kind::Bool, Unary::Not, inner))
             }
             Expr::IsNull(inner) => {
-                self.value(inner).and_then(|inner| self.unary(Kind::Bool, Unary::IsNull, inner))
+                self.argument(inner).and_then(|inner| self.unary(Kind::Bool, Unary::IsNull, inner))
             }
             Expr::IsDistinct { left, right, negated } => {
                 let (form, operands) = self.compared(left, right, left.ty() == Type::Bpchar, false)?;
@@ -268,13 +296,17 @@ impl<'p> Compiler<'p> {
         if let Some(load) = self.loads.iter().find(|load| load.ordinal == ordinal) {
             return Some(Node { kind: load.kind, column: load.column, operation: Operation::Ready });
         }
-        let (ty, entry) = match self.layout.value.iter().find(|column| column.ordinal == ordinal) {
+        let (ty, kind, entry) = match self.layout.value.iter().find(|column| column.ordinal == ordinal) {
             Some(column) => {
-                (column.ty, Some((column.id, Kind::of(column.ty)?.cell(&column.missing, &mut self.rows)?)))
+                let kind = if column.ty == Type::Jsonb { Kind::Jsonb } else { Kind::of(column.ty)? };
+                (column.ty, kind, Some((column.id, kind.cell(&column.missing, &mut self.rows)?)))
             }
-            None => (self.layout.key.iter().find(|column| column.ordinal == ordinal)?.ty, None),
+            None => {
+                let ty = self.layout.key.iter().find(|column| column.ordinal == ordinal)?.ty;
+                (ty, Kind::of(ty)?, None)
+            }
         };
-        let node = self.add(Kind::of(ty)?, Operation::Ready)?;
+        let node = self.add(kind, Operation::Ready)?;
         self.loads.push(Load { ordinal, ty, kind: node.kind, column: node.column, entry });
         Some(node)
     }
@@ -349,6 +381,9 @@ impl<'p> Compiler<'p> {
         if function.volatility == Volatility::Volatile {
             return None;
         }
+        if let Some((path, document)) = Path::of(function, args) {
+            return self.field(path, document).filter(|node| node.kind == kind);
+        }
         if let Some((operation, time)) = of_time(function, args, kind) {
             let time = self.value(time).filter(|node| Some(node.kind) == Kind::of(time.ty()))?;
             return self.unary(kind, operation, time);
@@ -390,7 +425,7 @@ impl<'p> Compiler<'p> {
         }
         let argument = |expr: &Expr| match expr {
             Expr::Const(value, _) => Some(Argument::Constant(value.clone())),
-            _ => self.value(expr).map(Argument::Computed),
+            _ => self.argument(expr).map(Argument::Computed),
         };
         let arguments = args.iter().map(argument).collect::<Option<Vec<Argument>>>()?;
         let callee = Callee::Function(function, args.iter().map(Expr::ty).collect());
@@ -398,7 +433,7 @@ impl<'p> Compiler<'p> {
     }
 
     fn cast(&mut self, expr: &Expr, to: ColumnType, explicit: bool) -> Option<Node> {
-        let (from, kind, input) = (expr.ty(), Kind::of(to.ty)?, self.value(expr)?);
+        let (from, kind, input) = (expr.ty(), Kind::of(to.ty)?, self.argument(expr)?);
         if to.typmod < 0 && Kind::of(from) == Some(input.kind) {
             match (from, to.ty) {
                 // The cells stay as they are: an integer is a decimal with the scale 0.

@@ -201,6 +201,10 @@ impl Entries<'_> {
                 let text = codec::take_slice(&mut body).ok()?;
                 (text.is_ascii() || std::str::from_utf8(text).is_ok()).then_some(position(body, text.len()))
             }),
+            Kind::Jsonb => self.each(out, BYTES, |mut body| {
+                let document = codec::take_slice(&mut body).ok()?;
+                Some(position(body, document.len()))
+            }),
             Kind::Uuid => self.each(out, SIXTEEN, |body| Some(position(body.get(16..)?, 16))),
         }
     }

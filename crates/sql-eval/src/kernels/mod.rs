@@ -10,17 +10,19 @@
 //! *Guarantee*: kernels give the results of [`Expr::eval`], or they give up, and then they have changed nothing. They give
 //! up at each error, and at each value that does not fit a column. So they evaluate at least what `eval` evaluates, and
 //! make no errors of their own: the caller runs the batch row by row.
-//! *Not guaranteed*: that damage is noticed in a value of a row that an earlier condition rejects.
+//! *Not guaranteed*: that damage is noticed in a value of a row that an earlier condition rejects, or in a part of a
+//! document that no expression reads.
 //! *Enforced by* `tests/`, with random programs and rows.
 //!
 //! - `rows.rs`: the copies of the stored rows; `column.rs`: columns and selections; `load.rs`: from rows to columns
 //! - `stripe.rs`: a batch whose columns are cached
-//! - `compile.rs`: from expressions to nodes; `node.rs`: their evaluation; `scalar.rs`, `like.rs`: the loops
+//! - `compile.rs`: from expressions to nodes; `node.rs`: their evaluation; `scalar.rs`, `like.rs`, `documents.rs`: the loops
 //! - `key_filters.rs`: the filters of joins, which follow the stages; `output.rs`: all that follows these
 //! - `joins.rs`: probes and their conditions; `groups.rs`: aggregates; `keys.rs`: the search for the keys of both
 
 mod column;
 mod compile;
+mod documents;
 mod groups;
 mod joins;
 mod key_filters;

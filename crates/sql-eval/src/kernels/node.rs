@@ -6,6 +6,7 @@ use datum::types::{ColumnType, Type};
 use datum::value::Datum;
 
 use super::column::{Cell, Column, Form, Frame, Kind, Selection};
+use super::documents::decoded;
 use super::scalar::{Binary, Loop, Unary, select_numbers};
 use crate::expr::EvalContext;
 use crate::function::Function;
@@ -187,7 +188,11 @@ impl Node {
         for &row in selection.rows() {
             for (at, arg) in args.iter().enumerate() {
                 if let Argument::Computed(node) = arg {
-                    values[at].set(node.kind.datum(inputs[node.column][usize::from(row)], rows));
+                    let cell = inputs[node.column][usize::from(row)];
+                    values[at].set(match node.kind {
+                        Kind::Jsonb => decoded(cell, rows)?,
+                        other => other.datum(cell, rows),
+                    });
                 }
             }
             let result = match callee {

@@ -8,6 +8,7 @@ use datum::numeric::Decimal;
 use datum::value::Datum;
 
 use super::column::{Cell, Column, Form, Kind, Selection};
+use super::documents::Path;
 use super::like::Pattern;
 use super::rows::StoredRows;
 use crate::expr::InList;
@@ -33,6 +34,8 @@ pub(super) enum Unary {
     ToLocal(TimeZone),
     /// The date of a timestamp.
     Date,
+    /// A field of a `jsonb`.
+    Field(Path),
     Like {
         pattern: Pattern,
         negated: bool,
@@ -124,7 +127,7 @@ impl Loop<'_> {
 
 impl Unary {
     #[inline(never)]
-    pub fn run(&self, cells: Loop<'_>, rows: &StoredRows) -> Option<()> {
+    pub fn run(&self, cells: Loop<'_>, rows: &mut StoredRows) -> Option<()> {
         match self {
             Unary::Not => cells.map(|a| Some(Cell::bool(!a.is_true()))),
             Unary::IsNull => cells.each(|a, _| Some(Cell::bool(a.is_null))),
@@ -142,6 +145,7 @@ impl Unary {
             }),
             Unary::ToLocal(zone) => cells.map(|a| utc_to_local(a.word, zone).ok().map(Cell::int)),
             Unary::Date => cells.map(|a| Some(Cell::int(timestamp_to_date(a.word).ok()?.into()))),
+            Unary::Field(path) => cells.each(|a, _| if a.is_null { Some(a) } else { path.follow(a, rows) }),
             Unary::Like { pattern, negated } => {
                 cells.map(|a| Some(Cell::bool(pattern.matches(rows.text(a))? != *negated)))
             }

@@ -135,6 +135,7 @@ impl Packed {
                 }
             }
             (Values::Bytes { contents: slices, is_utf8: true }, Kind::Text)
+            | (Values::Bytes { contents: slices, .. }, Kind::Jsonb)
             | (Values::Sixteens(slices), Kind::Uuid) => slices.load(first, selection, out, rows)?,
             _ => self.words(kind)?.each(first, selection, out, |cell, word| *cell = Cell::int(word)),
         }

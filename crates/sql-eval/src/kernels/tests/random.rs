@@ -9,13 +9,14 @@ use datum::{ColumnType, Datum, Numeric, RowLayout, Type};
 
 use crate::aggregate::AggregateCall;
 use crate::expr::InList;
+use crate::functions::zoned;
 use crate::program::Output;
 use crate::{Expr, Program, function};
 
-/// The columns of the table. The first three are its key, and no kernel knows the last one.
-const TYPES: [Type; 20] = [
+/// The columns of the table. The first three are its key. No kernel knows `bytea`, and few know the last one.
+const TYPES: [Type; 22] = [
     Int8, Text, Numeric, Bool, Int2, Int4, Int4, Int8, Numeric, Numeric, Float4, Float8, Text, Varchar,
-    Bpchar, Date, Timestamp, Time, Uuid, Bytea,
+    Bpchar, Date, Timestamp, Time, Uuid, Bytea, TimestampTz, Jsonb,
 ];
 const NUMBERS: [Type; 6] = [Int2, Int4, Int8, Numeric, Float4, Float8];
 /// Old rows lack these columns.
@@ -36,6 +37,19 @@ const TEXTS: [&str; 12] = [
 ];
 const PATTERNS: [&str; 14] =
     ["", "%", "a", "a%", "%b", "%a%", "a%b", "%a%a%b%", "ab%ab", "%%é%", "_", "a_%", "\\%", "a\\"];
+
+const DOCUMENTS: [&str; 8] = [
+    r#"{"a": "ab", "b": 12, "long": {"a": "é", "b": [1, {"a": 2}]}}"#,
+    r#"{"": 1e30, "a": [true, "a", null, {"b": 1.50}], "b": {"a": null, "long": "12"}, "long": -3}"#,
+    r#"{"a": 2.50, "b": false, "ab": {}, "long": "a "}"#,
+    r#"{"a": {"a": {"b": "b"}, "b": 7}, "b": ""}"#,
+    r#"{"b": null}"#,
+    "{}",
+    r#""a""#,
+    "null",
+];
+const ZONES: [&str; 4] = ["UTC", "Europe/Berlin", "Australia/Lord_Howe", "America/St_Johns"];
+const UNITS: [&str; 9] = ["millisecond", "minute", "hour", "HOUR", "day", "week", "month", "year", "century"];
 
 /// A row, and its key and value.
 pub struct Row {
@@ -141,6 +155,16 @@ impl Generator {
             Date => Datum::Date(small as i32 * 200),
             Timestamp if is_extreme => Datum::Timestamp(self.pick(&[i64::MIN, i64::MAX, 1 << 62])),
             Timestamp => Datum::Timestamp(small * 100 * datum::datetime::MICROS_PER_DAY + self.pick(&[0, 1])),
+            TimestampTz if is_extreme => {
+                let (first, end) = (datum::datetime::TIMESTAMP_MIN, datum::datetime::TIMESTAMP_END);
+                Datum::TimestampTz(self.pick(&[i64::MIN, i64::MAX, first, end - 1]))
+            }
+            // Around 2000-03-26 and 2000-10-29, when clocks were changed.
+            TimestampTz => {
+                let day = self.pick(&[-40_000, 85, 302]) * datum::datetime::MICROS_PER_DAY;
+                Datum::TimestampTz(day + small * 1_700_000_007)
+            }
+            Jsonb => Datum::jsonb(datum::Jsonb::parse(self.pick(&DOCUMENTS)).unwrap()),
             Time => Datum::Time(small.abs() * 1_000_000_007),
             Uuid => Datum::Uuid([small as u8; 16]),
             // Too large for a batch.
@@ -162,7 +186,7 @@ impl Generator {
     }
 
     pub fn ty(&self) -> Type {
-        self.pick(&TYPES)
+        self.pick(&TYPES[..TYPES.len() - 1])
     }
 
     pub fn expr(&self, ty: Type, depth: u32) -> Expr {
@@ -177,10 +201,49 @@ impl Generator {
                 ty,
             }),
             1 => Some(Expr::Coalesce(vec![part(ty), part(ty)], ty)),
+            2 if let Some(expr) = self.of_time_or_document(ty, &part) => Some(expr),
             _ if ty == Bool => self.condition(&part),
             _ => self.computed(ty, &part),
         };
         made.filter(|expr| expr.ty() == ty).unwrap_or_else(|| self.expr(ty, depth))
+    }
+
+    /// The column of the type `jsonb`, or a field of it.
+    fn document(&self) -> Option<Expr> {
+        if self.one_in(2) { Some(self.column(Jsonb)) } else { self.field(["->", "#>"]) }
+    }
+
+    fn field(&self, [by_key, by_path]: [&str; 2]) -> Option<Expr> {
+        let key = || Datum::text(self.pick(&["a", "a", "b", "long", "", "1"]));
+        match self.one_in(4) {
+            true => {
+                let path = Expr::Const(Datum::array(Text, self.some(3, key)), Text.array_of()?);
+                operator(by_path, self.document()?, path)
+            }
+            false => operator(by_key, self.document()?, Expr::Const(key(), Text)),
+        }
+    }
+
+    fn of_time_or_document(&self, ty: Type, part: &dyn Fn(Type) -> Expr) -> Option<Expr> {
+        let text = |text: &str| Expr::Const(Datum::text(text), Text);
+        let cast = |from: Expr| Expr::Cast { expr: Box::new(from), to: ty.into(), explicit: true };
+        let zone = self.pick(&ZONES);
+        let stable = match (ty, self.rng.below(3)) {
+            (Text, _) => return self.field(["->>", "#>>"]),
+            (Bool, 0) => return operator("?", self.document()?, text("a")),
+            (Bool, 1) => return Some(Expr::IsNull(Box::new(self.document()?))),
+            (Bool, _) => operator("<=", part(TimestampTz), Expr::Const(Datum::Date(85), Date))?,
+            (Numeric, 0) => return Some(cast(self.field(["->", "#>"])?)),
+            (Numeric, _) => call("extract", vec![text("hour"), part(TimestampTz)])?,
+            (Timestamp, 0) => return call("timezone", vec![text(zone), part(TimestampTz)]),
+            (Timestamp, 1) => return call("date_trunc", vec![text(self.pick(&UNITS)), part(Timestamp)]),
+            (Date, 0) => cast(part(Timestamp)),
+            (Date | Time | Timestamp, _) => cast(part(TimestampTz)),
+            (TimestampTz, 0) => cast(part(self.pick(&[Date, Timestamp]))),
+            (TimestampTz, _) => call("date_trunc", vec![text(self.pick(&UNITS)), part(TimestampTz)])?,
+            _ => return None,
+        };
+        Some(zoned::in_zone(&stable, &datum::TimeZone::named(zone)?))
     }
 
     fn computed(&self, ty: Type, part: &dyn Fn(Type) -> Expr) -> Option<Expr> {
@@ -211,6 +274,7 @@ impl Generator {
             (Date, _) => operator("+", part(Date), part(Int4)),
             (Timestamp, 0..4) => cast(Date, -1),
             (Timestamp, _) => call("date_trunc", vec![text("month"), part(Timestamp)]),
+            (TimestampTz, 0..6) => self.of_time_or_document(ty, part),
             _ => Some(self.column(ty)),
         }
     }
