@@ -23,7 +23,8 @@ const INSTANT: ArgType = Exact(Type::TimestampTz);
 const FIELD: &[ArgType] = &[TEXT, INSTANT, TEXT];
 
 pub(crate) static TRUNCATE: Function = f("date_trunc in zone", 0, FIELD, INSTANT, Immutable, truncate);
-pub(crate) static EXTRACT: Function = f("extract in zone", 0, FIELD, Exact(Type::Numeric), Immutable, extract);
+pub(crate) static EXTRACT: Function =
+    f("extract in zone", 0, FIELD, Exact(Type::Numeric), Immutable, extract);
 static DATE_PART: Function = f("date_part in zone", 0, FIELD, Exact(Type::Float8), Immutable, date_part);
 pub(crate) static TO_LOCAL: Function = f("to zone", 0, &[INSTANT, TEXT], LOCAL_TIME, Immutable, to_local);
 static FROM_LOCAL: Function = f("from zone", 0, &[LOCAL_TIME, TEXT], INSTANT, Immutable, from_local);
@@ -106,7 +107,8 @@ fn instant(constant: &Expr, zone: &TimeZone) -> Option<Expr> {
 
 /// The same comparison between two instants. `None` if the function is no comparison.
 fn comparison(original: &Function, left: Expr, right: Expr) -> Option<Expr> {
-    let operator = function::operator(original.comparison?.symbol(), Some(Type::TimestampTz), Type::TimestampTz)?;
+    let operator =
+        function::operator(original.comparison?.symbol(), Some(Type::TimestampTz), Type::TimestampTz)?;
     Some(Expr::call(operator.function, vec![left, right]))
 }
 
@@ -120,7 +122,10 @@ fn with_zone<T>(name: &str, compute: impl FnOnce(&TimeZone) -> Result<T>) -> Res
         if last.as_ref().is_none_or(|zone| zone.name() != name) {
             *last = TimeZone::parse_setting(name);
         }
-        compute(last.as_ref().ok_or_else(|| Error::internal(format!("a program has the unknown time zone {name}")))?)
+        compute(
+            last.as_ref()
+                .ok_or_else(|| Error::internal(format!("a program has the unknown time zone {name}")))?,
+        )
     })
 }
 
@@ -133,7 +138,9 @@ mod tests {
 
     #[test]
     fn each_zone_of_a_session_is_found_by_its_name() {
-        for setting in ["UTC", "europe/berlin", "EST", "-3.5", "0", "UTC+3", "+05:45", "CET-1CEST,M3.5.0,M10.5.0/3"] {
+        for setting in
+            ["UTC", "europe/berlin", "EST", "-3.5", "0", "UTC+3", "+05:45", "CET-1CEST,M3.5.0,M10.5.0/3"]
+        {
             let zone = TimeZone::parse_setting(setting).unwrap();
             let column = Box::new(Expr::Column(0, Type::TimestampTz));
             let cast = Expr::Cast { expr: column, to: Type::Timestamp.into(), explicit: true };

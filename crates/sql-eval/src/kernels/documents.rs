@@ -25,7 +25,8 @@ pub(super) struct Path {
 impl Path {
     /// The path of such a call, and its document.
     pub fn of<'e>(function: &Function, args: &'e [Expr]) -> Option<(Path, &'e Expr)> {
-        let ([ArgType::Exact(Type::Jsonb), _], [document, Expr::Const(keys, _)]) = (function.args, args) else {
+        let ([ArgType::Exact(Type::Jsonb), _], [document, Expr::Const(keys, _)]) = (function.args, args)
+        else {
             return None;
         };
         let symbol = function.operator.filter(|_| function.typed.is_none())?;

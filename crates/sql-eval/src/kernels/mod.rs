@@ -93,8 +93,8 @@ impl Credit {
 }
 
 impl Kernels {
-    /// `None` if no part of the program has kernels.
-    pub fn compile(program: &Program, keys: KeyReader) -> Option<Kernels> {
+    /// `None` if no part of the program gains by kernels. More parts do if the batches will be stripes.
+    pub fn compile(program: &Program, keys: KeyReader, for_stripes: bool) -> Option<Kernels> {
         let mut compiler = Compiler::new(&program.layout);
         let stages = stages(&mut compiler, program);
         let key_filters = match &program.output {
@@ -103,7 +103,7 @@ impl Kernels {
         };
         let key_stages = KeyStages::compile(&mut compiler, key_filters);
         let output = OutputKernels::compile(&mut compiler, program);
-        let has_output = output.as_ref().is_some_and(|output| !output.only_copies());
+        let has_output = output.as_ref().is_some_and(|output| for_stripes || !output.only_copies());
         if key_stages.is_empty() && is_without_kernels(&stages, has_output) {
             return None;
         }
@@ -186,15 +186,15 @@ impl Kernels {
         Ok(None)
     }
 
-    /// Whether the kernels of the output are in use.
+    /// Whether the kernels of the output are in use for this batch.
     pub(crate) fn makes_output(&self) -> bool {
-        self.output.as_ref().is_some_and(|output| !output.only_copies())
+        self.output.as_ref().is_some_and(|output| self.frame.rows.stripe().is_some() || !output.only_copies())
     }
 
     /// Whether the rest of the scan is faster row by row.
     pub(crate) fn is_useless(&self) -> bool {
         self.filter_credit.is_spent()
-            || (self.key_stages.is_empty() && is_without_kernels(&self.stages, self.makes_output()))
+            || (self.key_stages.is_empty() && is_without_kernels(&self.stages, self.output.is_some()))
     }
 }
 

@@ -3,7 +3,10 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use datum::datetime::{DATE_INFINITY, DATE_NEG_INFINITY, DayField, TimeZone, Truncation, is_infinite, timestamp_to_date, utc_to_local};
+use datum::datetime::{
+    DATE_INFINITY, DATE_NEG_INFINITY, DayField, TimeZone, Truncation, is_infinite, timestamp_to_date,
+    utc_to_local,
+};
 use datum::numeric::Decimal;
 use datum::value::Datum;
 

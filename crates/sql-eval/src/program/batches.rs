@@ -57,6 +57,7 @@ pub struct BatchRunner {
     /// Rows that have run one by one since the last flush.
     rows_alone: u64,
     was_compiled: bool,
+    has_met_stripe: bool,
     failure: Option<Error>,
     for_stripes: Option<Box<ForStripes>>,
 }
@@ -99,6 +100,7 @@ impl BatchRunner {
             kernels: None,
             rows_alone: 0,
             was_compiled: false,
+            has_met_stripe: false,
             failure: None,
             for_stripes: None,
         })
@@ -149,7 +151,7 @@ impl BatchRunner {
             return true;
         }
         let rows = StripeRows { stripe, columns: columns.clone(), positions };
-        if !self.was_compiled {
+        if !std::mem::replace(&mut self.has_met_stripe, true) && self.kernels.is_none() {
             self.compile();
         }
         if let Some(kernels) = &mut self.kernels {
@@ -228,7 +230,9 @@ impl BatchRunner {
 
     fn compile(&mut self) {
         self.was_compiled = true;
-        self.kernels = Kernels::compile(self.output.runner.program(), self.output.keys.clone()).map(Box::new);
+        self.kernels =
+            Kernels::compile(self.output.runner.program(), self.output.keys.clone(), self.has_met_stripe)
+                .map(Box::new);
         self.begin_batch();
     }
 

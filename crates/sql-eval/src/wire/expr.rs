@@ -309,7 +309,8 @@ fn take_function(input: &mut &[u8]) -> Decoded<&'static Function> {
     let corrected = name.strip_suffix(CORRECTED);
     let overloads = function::functions(corrected.unwrap_or(name)).iter();
     let mut fitting = overloads.filter(|f| f.variadic == variadic && f.args == args);
-    let function = fitting.next().or_else(|| crate::collation::calls::sent(name)).or_else(|| zoned::sent(name));
+    let function =
+        fitting.next().or_else(|| crate::collation::calls::sent(name)).or_else(|| zoned::sent(name));
     let function = function.ok_or(DecodeError("function is unknown to this version"))?;
     Ok(if corrected.is_some() { function } else { legacy::twin(function) })
 }

@@ -57,7 +57,7 @@ fn output(random: &Generator) -> Output {
     }
 }
 
-fn program(random: &mut Generator) -> Program {
+pub fn program(random: &mut Generator) -> Program {
     random.joined.clear();
     let filter = random.one_in(3).then(|| random.expr(Bool, 1));
     let mut width = random.layout.width;

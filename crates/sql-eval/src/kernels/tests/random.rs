@@ -15,8 +15,28 @@ use crate::{Expr, Program, function};
 
 /// The columns of the table. The first three are its key. No kernel knows `bytea`, and few know the last one.
 const TYPES: [Type; 22] = [
-    Int8, Text, Numeric, Bool, Int2, Int4, Int4, Int8, Numeric, Numeric, Float4, Float8, Text, Varchar,
-    Bpchar, Date, Timestamp, Time, Uuid, Bytea, TimestampTz, Jsonb,
+    Int8,
+    Text,
+    Numeric,
+    Bool,
+    Int2,
+    Int4,
+    Int4,
+    Int8,
+    Numeric,
+    Numeric,
+    Float4,
+    Float8,
+    Text,
+    Varchar,
+    Bpchar,
+    Date,
+    Timestamp,
+    Time,
+    Uuid,
+    Bytea,
+    TimestampTz,
+    Jsonb,
 ];
 const NUMBERS: [Type; 6] = [Int2, Int4, Int8, Numeric, Float4, Float8];
 /// Old rows lack these columns.

@@ -72,6 +72,22 @@ fn cc5_stripes_give_the_output_the_error_and_the_last_row_of_a_scan_row_by_row()
 }
 
 #[test]
+fn cc5_joins_over_stripes_give_the_outcome_of_a_scan_row_by_row() {
+    for seed in 0..5 {
+        let mut random = Generator::new(seed);
+        random.extremes = random.pick(&[300, u64::MAX]);
+        let rows = sorted_rows(&random, 400);
+        for _ in 0..20 {
+            let program = Arc::new(super::joins::program(&mut random));
+            let limits = Limits { bytes: random.pick(&[usize::MAX, 2_000]), ..Limits::NONE };
+            let expected = by_rows(&program, &rows, limits).map(|it| Outcome { passed: Vec::new(), ..it });
+            let found = in_stripes((&program, &program), &rows, 0, random.pick(&[20, 256]), limits);
+            assert!(format!("{found:?}") == format!("{expected:?}"), "seed {seed}: {limits:?} {program:?}");
+        }
+    }
+}
+
+#[test]
 #[cfg(debug_assertions)]
 fn cc6_a_stripe_that_forgets_defaults_is_found() {
     let _bug = datum::planted::plant(datum::planted::Bug::StripeForgetsDefault);
