@@ -7,17 +7,22 @@
 //! An offer is only a hint, and may be dropped: the next scan makes it again. One within a span that waits for its
 //! repetition is dropped, so the scans of a busy table cannot keep the node sweeping it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use base::{Key, Span};
+use base::{GroupId, Key, Span, Timestamp};
 use parking_lot::Mutex;
+use storage::mvcc::DeadSpans;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// A scan offers its span only with this many dead entries for each row. With fewer, a sweep would leave it as it is.
 const DEAD_PER_ROW_MIN: u64 = 2;
+/// A seek over a dead span counts as so many dead entries, except for the first few of a scan: a queue has those.
+const ENTRIES_PER_GAP: u64 = 64;
+const GAPS_UNCOUNTED: u64 = 2;
 /// The cost of an offer, beside its keys.
 const OFFER_OVERHEAD_BYTES: usize = 128;
 
@@ -37,6 +42,8 @@ pub struct SweepOffers {
     shared_entries: AtomicU64,
     queues: Mutex<Queues>,
     offered: Notify,
+    /// Those of the leaseholders that may have any.
+    dead_spans: Mutex<BTreeMap<GroupId, Weak<DeadSpans>>>,
 }
 
 #[derive(Default)]
@@ -57,6 +64,31 @@ impl SweepOffers {
                 Err(Some(due)) => drop(tokio::time::timeout_at(due, self.offered.notified()).await),
                 Err(None) => self.offered.notified().await,
             }
+        }
+    }
+
+    /// A step of a sweep has read this span. The leaseholders forget the dead spans that only cost their scans now.
+    pub fn note_swept(&self, span: &Span, swept_ts: Timestamp) {
+        let mut watched = Vec::new();
+        self.dead_spans.lock().retain(|_, dead_spans| {
+            let Some(used) = dead_spans.upgrade().filter(|it| it.is_used()) else { return false };
+            watched.push(used);
+            true
+        });
+        for dead_spans in watched {
+            dead_spans.forget_swept(span, swept_ts);
+        }
+    }
+
+    /// The leaseholder of a group has begun a survey.
+    pub(crate) fn watch(&self, group: GroupId, dead_spans: &Arc<DeadSpans>) {
+        self.dead_spans.lock().insert(group, Arc::downgrade(dead_spans));
+    }
+
+    /// A turn of a scan has sought over so many dead spans, and has passed so many rows.
+    pub(crate) fn note_gaps(&self, gaps: u64, rows: u64, span: &Span) {
+        if gaps > GAPS_UNCOUNTED {
+            self.note((gaps - GAPS_UNCOUNTED) * ENTRIES_PER_GAP, rows, || span.clone());
         }
     }
 
@@ -160,6 +192,17 @@ mod tests {
             offers.note(256, 1, || span(2 * scan, 2 * scan + 1));
         }
         assert_eq!(drain(&offers).await, [span(510, 511), span(510, 511)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_scan_with_many_dead_spans_between_few_rows_offers_them() {
+        let offers = SweepOffers::default();
+        for _ in 0..2_000 {
+            offers.note_gaps(2, 1, &span(1, 2));
+        }
+        offers.note_gaps(20, 1_000, &span(3, 4));
+        offers.note_gaps(20, 100, &span(5, 6));
+        assert_eq!(drain(&offers).await, [span(5, 6), span(5, 6)]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -170,7 +170,7 @@ impl Sweeper {
 
     /// One step, as soon as the engine has time for it. `None` if the node cannot sweep now.
     async fn step(&self, sweep: &Sweep) -> Option<Progress> {
-        let Shared { engine, unflushed, read, moved, .. } = &*self.0;
+        let Shared { engine, offers, unflushed, read, moved, .. } = &*self.0;
         let begun = Instant::now();
         while self.is_enabled() && engine.health() == Health::Ok && engine.damage().is_none() {
             match self.try_step(sweep.clone()).await {
@@ -178,6 +178,8 @@ impl Sweeper {
                     read.add(progress.read);
                     moved.add(progress.moved);
                     unflushed.fetch_add(progress.moved, Ordering::Relaxed);
+                    let end = progress.resume.as_ref().unwrap_or(&sweep.span.end);
+                    offers.note_swept(&Span::new(sweep.span.start.clone(), end.clone()), sweep.up_to_ts);
                     return Some(progress);
                 }
                 Ok(None) if begun.elapsed() < BUSY_MAX => sleep(BUSY_PAUSE).await,

@@ -38,7 +38,7 @@ pub mod write;
 use base::{GroupId, Key, Timestamp, TxnId};
 use proto::{Intent, KvError};
 
-pub use dead_spans::{DeadSpans, Survey, check_whole_dead_spans};
+pub use dead_spans::{DeadSpans, ScanReview, Survey, check_whole_dead_spans};
 pub use decided::Decided;
 pub use export::ExportStep;
 pub use garbage::Garbage;

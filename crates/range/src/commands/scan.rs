@@ -245,8 +245,9 @@ impl Pass {
                 false => None,
             },
         };
-        self.note_dead_entries(settings, self.examined - examined_earlier, rest.as_ref());
-        self.survey_up_to(rest.as_ref())?;
+        let rows = self.examined - examined_earlier;
+        self.note_dead_entries(settings, rows, rest.as_ref());
+        self.survey_up_to(rows, rest.as_ref())?;
         Ok(match rest {
             Some(rest) if !is_full => {
                 self.span = rest;
@@ -269,12 +270,14 @@ impl Pass {
         settings.sweep_offers.note(dead, rows, || self.read_up_to(rest));
     }
 
-    /// Lets the leaseholder look for dead spans in what this turn has read, if that is likely to pay.
-    fn survey_up_to(&mut self, rest: Option<&Span>) -> Result<(), KvError> {
+    /// Lets the leaseholder look for dead spans in what this turn has read, if that is likely to pay. Those that it
+    /// knows hide their dead entries from the count, so they are offered here.
+    fn survey_up_to(&mut self, rows: u64, rest: Option<&Span>) -> Result<(), KvError> {
         let Some(core) = &self.leaseholder else { return Ok(()) };
         let dead_run = self.scanner.take_dead_run();
-        let wanted = core.dead_spans.wants_survey(dead_run, || self.read_up_to(rest));
-        wanted.map_or(Ok(()), |span| core.survey(&span))
+        let Some(review) = core.dead_spans.review(dead_run, || self.read_up_to(rest)) else { return Ok(()) };
+        core.settings.sweep_offers.note_gaps(review.gaps, rows, &review.span);
+        if review.wants_survey { core.survey(&review.span) } else { Ok(()) }
     }
 
     /// What this turn has read, if `rest` is left.

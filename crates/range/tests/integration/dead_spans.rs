@@ -52,6 +52,31 @@ async fn only_the_first_scan_steps_over_deleted_keys() {
 }
 
 #[tokio::test]
+async fn a_sweep_ends_the_dead_spans_between_rows_but_not_that_of_a_queue() {
+    let stepped = Counter::default();
+    let settings = Settings { scanned_keys: stepped.clone(), ..settings() };
+    let offers = settings.sweep_offers.clone();
+    let w = world_with(&[], settings);
+    set(&w, 0..1000, "", 10).await;
+    for row in 0..20 {
+        set(&w, 1000 + 50 * row..1001 + 50 * row, "row", 20 + 2 * row).await;
+        set(&w, 1001 + 50 * row..1050 + 50 * row, "", 21 + 2 * row).await;
+    }
+    let steps = async || {
+        let before = stepped.get();
+        assert_eq!(keys(&w, false, 100).await.len(), 20);
+        stepped.get() - before
+    };
+    steps().await;
+    offers.note_swept(&base::Span::all(), ts(5));
+    assert!(steps().await < 150, "these tombstones are too young for that sweep");
+    // This engine has moved nothing, so the scan meets the short runs again, and then surveys them.
+    offers.note_swept(&base::Span::all(), ts(100));
+    let again = steps().await;
+    assert!((900..2500).contains(&again), "{again} keys");
+}
+
+#[tokio::test]
 async fn q1_a_write_in_flight_is_not_hidden() {
     let finds_the_row = async || {
         let (w, row) = (world(), name(500));

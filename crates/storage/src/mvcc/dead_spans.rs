@@ -42,6 +42,19 @@ base::threshold! {
     PIECES_MAX: usize = 1_024, Count "storage.dead_spans", drawn 4..=32;
 }
 
+/// A gap is long with more than so many times [`RUN_MIN`] keys.
+const LONG_GAP_RUNS: u64 = 8;
+
+/// See [`DeadSpans::review`].
+pub struct ScanReview {
+    /// What the scan has read.
+    pub span: Span,
+    /// A survey would make its next scan cheaper.
+    pub wants_survey: bool,
+    /// Its runs of adjacent dead spans. Each costs a scan a new cursor.
+    pub gaps: u64,
+}
+
 /// The dead spans of one incarnation of a range.
 #[derive(Default)]
 pub struct DeadSpans {
@@ -114,16 +127,38 @@ impl DeadSpans {
         self.is_used.load(Ordering::SeqCst)
     }
 
-    /// Whether a survey would make the next scan of the span cheaper. The last one has met `run` deleted keys in a row.
-    pub fn wants_survey(&self, run: u64, span: impl FnOnce() -> Span) -> Option<Span> {
-        if run >= RUN_MIN.get() {
-            return Some(span());
-        }
-        let span = self.is_used().then(span)?;
+    /// A sweep has moved the tombstones of this span up to `swept_ts`. Forgets the gaps that have no others: a step over
+    /// nothing costs less than a new cursor.
+    ///
+    /// The largest one stays if it is long, as at the head of a queue. The engine may still step over its keys.
+    pub fn forget_swept(&self, span: &Span, swept_ts: Timestamp) {
+        self.change(|state| {
+            let pieces: Vec<Piece> = state.overlapping(span).cloned().collect();
+            let gaps = pieces.chunk_by(|piece, next| piece.span.end == next.span.start);
+            let mut swept: Vec<&[Piece]> =
+                gaps.filter(|gap| gap.iter().all(|piece| piece.deleted_ts <= swept_ts)).collect();
+            let keys = |gap: &[Piece]| gap.iter().map(|piece| piece.keys).sum::<u64>();
+            swept.sort_by_key(|gap| keys(gap));
+            swept.pop_if(|largest| keys(largest) > LONG_GAP_RUNS * RUN_MIN.get());
+            for piece in swept.into_iter().flatten() {
+                state.pieces.remove(&piece.span.start);
+            }
+        });
+    }
+
+    /// What follows from a scan of the span that has met `run` deleted keys in a row. `None` if nothing does.
+    pub fn review(&self, run: u64, span: impl FnOnce() -> Span) -> Option<ScanReview> {
+        let has_run = run >= RUN_MIN.get();
+        let span = (has_run || self.is_used()).then(span)?;
         let state = self.state.lock();
-        let fragments = state.overlapping(&span).filter(|piece| piece.is_fragment);
-        let is_frayed = fragments.take(FRAGMENTS_MAX.get()).count() == FRAGMENTS_MAX.get();
-        is_frayed.then_some(span)
+        let mut fragments = 0;
+        let mut gaps = 0;
+        let mut last_end = None;
+        for piece in state.overlapping(&span) {
+            fragments += usize::from(piece.is_fragment);
+            gaps += u64::from(last_end.replace(&piece.span.end) != Some(&piece.span.start));
+        }
+        Some(ScanReview { span, wants_survey: has_run || fragments >= FRAGMENTS_MAX.get(), gaps })
     }
 
     /// The first part of the span in which all keys were deleted at or below `read_ts`; with `reverse`, the last one.
