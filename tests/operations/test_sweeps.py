@@ -102,6 +102,17 @@ def test_scans_and_analyze_have_their_spans_swept_unasked(fresh_node):
         assert session.execute("SELECT count(*), sum(score % 100) FROM t").fetchone() == (1_000, 5_000)
 
 
+def test_the_index_of_a_purged_table_is_swept_without_a_scan(fresh_node):
+    with fresh_node.connect() as session:
+        session.execute("CREATE TABLE t (id int PRIMARY KEY, score int) WITH (autovacuum_enabled = false)")
+        session.execute("CREATE INDEX ON t (score)")
+        session.execute("INSERT INTO t SELECT id, id % 100 FROM generate_series(1, 10000) id")
+        session.execute("DELETE FROM t WHERE id <= 9000")
+        # The rows have only 18,000 dead entries.
+        eventually(lambda: moved(fresh_node) > 19_000)
+        assert session.execute("SELECT count(*) FROM t WHERE score < 50").fetchone() == (500,)
+
+
 def test_the_past_is_the_same_after_vacuum_and_a_restart(start, tmp_path):
     node = start(flags=["--external-io-dir", str(tmp_path / "external")])
     backup = "'nodelocal://1/past'"

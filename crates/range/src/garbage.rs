@@ -17,7 +17,7 @@ use base::encoding::{put_u64, take_u64};
 use base::{GroupId, Key, Span, Timestamp};
 use proto::RangeDescriptor;
 use smallvec::SmallVec;
-use storage::keys::{RangeState, Suffix, range_state_key, split_mvcc};
+use storage::keys::{RangeState, Suffix, decode_mvcc_prefix, range_state_key, split_mvcc, user_key_prefix};
 use storage::mvcc::{Garbage, decode_version};
 use storage::{Op, Reader, Space, WriteBatch};
 
@@ -26,6 +26,7 @@ pub use self::estimates::RangeGarbage;
 use crate::in_flight::Footprint;
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
+use crate::sweep_offers::DELETION_ENTRIES;
 
 const FORMAT: u8 = 1;
 
@@ -202,15 +203,15 @@ impl Core {
             *hidden = Garbage { oldest: now, newest: now, ..*hidden };
         }
         let mut written_at = now;
-        for op in writes.iter() {
-            if let Op::Put { space: Space::Mvcc, key, value } = op
-                && let Ok((_, Suffix::Version(commit_ts))) = split_mvcc(key)
-                && let Ok((_, None)) = decode_version(value)
-            {
-                let index = self.garbage.lock().ranges.index_of_version(key);
-                new.add(index, Garbage::one((key.len() + value.len()) as u64, commit_ts));
-                written_at = written_at.min(commit_ts);
-            }
+        let mut deleted = 0;
+        for (key, bytes, commit_ts) in tombstones(writes) {
+            let index = self.garbage.lock().ranges.index_of_version(key);
+            new.add(index, Garbage::one(bytes, commit_ts));
+            written_at = written_at.min(commit_ts);
+            deleted += 1;
+        }
+        if deleted >= DELETION_ENTRIES.get() {
+            self.begin_trails(writes, deleted);
         }
         let mut tracker = self.garbage.lock();
         for (index, garbage) in new.0.iter() {
@@ -224,6 +225,20 @@ impl Core {
         if tracker.stored_bytes.is_none_or(has_grown) && !writes.is_empty() {
             tracker.record.put(writes, self.id);
             tracker.stored_bytes = Some(bytes);
+        }
+    }
+
+    /// Has the node sweep behind a mass deletion with so many tombstones.
+    fn begin_trails(&self, writes: &WriteBatch, deleted: usize) {
+        let offers = &self.settings.sweep_offers;
+        let (first, distance) = offers.note_deletion(deleted);
+        for (entry, ..) in tombstones(writes).skip(first).step_by(distance) {
+            let mut key = Vec::new();
+            if decode_mvcc_prefix(user_key_prefix(entry), &mut key).is_ok() {
+                let start = Key::from(key);
+                let end = self.garbage.lock().ranges.end_of_range(&start);
+                offers.add_trail(Span::new(start, end));
+            }
         }
     }
 
@@ -264,6 +279,19 @@ impl Core {
     pub(crate) fn note_gc_position(&self, key: &Key) {
         self.garbage.lock().record.position = key.clone();
     }
+}
+
+/// The key in the engine, the size and the timestamp of each tombstone that a batch writes.
+fn tombstones(writes: &WriteBatch) -> impl Iterator<Item = (&[u8], u64, Timestamp)> {
+    writes.iter().filter_map(|op| {
+        let Op::Put { space: Space::Mvcc, key, value } = op else { return None };
+        let Ok((_, Suffix::Version(commit_ts))) = split_mvcc(key) else { return None };
+        matches!(decode_version(value), Ok((_, None))).then_some((
+            key,
+            (key.len() + value.len()) as u64,
+            commit_ts,
+        ))
+    })
 }
 
 #[cfg(test)]

@@ -6,9 +6,12 @@
 //!
 //! An offer is only a hint, and may be dropped: the next scan makes it again. One within a span that waits for its
 //! repetition is dropped, so the scans of a busy table cannot keep the node sweeping it.
+//!
+//! A mass deletion does not wait for a scan. Some of its tombstones each begin a *trail*, which the node follows for as
+//! long as it finds something to move.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -31,6 +34,10 @@ base::threshold! {
     ENTRIES_MIN: u64 = 1_024, Count "sweep.offer_entries", drawn 1..=16;
     /// Of the scans that pass fewer, one offers its span each time that they have passed this many together.
     SHARED_ENTRIES: u64 = 65_536, Count "sweep.shared_offer_entries", drawn 4..=64;
+    /// A command with this many tombstones begins trails for sweeps.
+    pub(crate) DELETION_ENTRIES: usize = 256, Count "sweep.deletion_entries", drawn 2..=16;
+    /// Among the tombstones of such commands, one in this many begins a trail.
+    TRAIL_ENTRIES: usize = 4_096, Count "sweep.trail_entries", drawn 16..=256;
     /// The memory for the spans that wait for a sweep.
     BYTES_MAX: usize = 256 << 10, Bytes "sweep.offer_bytes", drawn 512..=(4 << 10);
 }
@@ -42,6 +49,9 @@ pub struct SweepOffers {
     shared_entries: AtomicU64,
     queues: Mutex<Queues>,
     offered: Notify,
+    /// The tombstones of all mass deletions.
+    deleted_entries: AtomicUsize,
+    has_trail: Notify,
     /// Those of the leaseholders that may have any.
     dead_spans: Mutex<BTreeMap<GroupId, Weak<DeadSpans>>>,
 }
@@ -51,6 +61,8 @@ struct Queues {
     new: VecDeque<Span>,
     /// Each with the time at which it is due.
     repeated: VecDeque<(Instant, Span)>,
+    /// Each with the time of its deletion.
+    trails: VecDeque<(Instant, Span)>,
     bytes: usize,
 }
 
@@ -64,6 +76,36 @@ impl SweepOffers {
                 Err(Some(due)) => drop(tokio::time::timeout_at(due, self.offered.notified()).await),
                 Err(None) => self.offered.notified().await,
             }
+        }
+    }
+
+    /// Waits for the next trail whose tombstone has this age. For one task only.
+    pub async fn next_trail(&self, age: Duration) -> Span {
+        loop {
+            let taken = self.queues.lock().take_trail(Instant::now(), age);
+            match taken {
+                Ok(trail) => return trail,
+                Err(Some(due)) => tokio::time::sleep_until(due).await,
+                Err(None) => self.has_trail.notified().await,
+            }
+        }
+    }
+
+    /// A mass deletion has written so many tombstones. Returns the position of the first that begins a trail, and the
+    /// distance between those.
+    pub(crate) fn note_deletion(&self, tombstones: usize) -> (usize, usize) {
+        let distance = TRAIL_ENTRIES.get();
+        let before = self.deleted_entries.fetch_add(tombstones, Ordering::Relaxed);
+        (distance - 1 - before % distance, distance)
+    }
+
+    /// The span begins at a tombstone. Trails leave half of the memory to the offers of scans.
+    pub(crate) fn add_trail(&self, span: Span) {
+        let mut queues = self.queues.lock();
+        if queues.bytes + size(&span) <= BYTES_MAX.get() / 2 {
+            queues.bytes += size(&span);
+            queues.trails.push_back((Instant::now(), span));
+            self.has_trail.notify_one();
         }
     }
 
@@ -145,6 +187,15 @@ impl Queues {
         self.repeated.push_back((now + repeat_after, span.clone()));
         Ok(span)
     }
+
+    /// The same for trails.
+    fn take_trail(&mut self, now: Instant, age: Duration) -> Result<Span, Option<Instant>> {
+        let Some((_, span)) = self.trails.pop_front_if(|(deleted_at, _)| *deleted_at + age <= now) else {
+            return Err(self.trails.front().map(|(deleted_at, _)| *deleted_at + age));
+        };
+        self.bytes -= size(&span);
+        Ok(span)
+    }
 }
 
 fn size(span: &Span) -> usize {
@@ -203,6 +254,18 @@ mod tests {
         offers.note_gaps(20, 1_000, &span(3, 4));
         offers.note_gaps(20, 100, &span(5, 6));
         assert_eq!(drain(&offers).await, [span(5, 6), span(5, 6)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn trails_follow_the_number_of_tombstones_and_wait_for_their_age() {
+        let offers = SweepOffers::default();
+        let firsts = [3_000, 3_000, 3_000].map(|tombstones| offers.note_deletion(tombstones).0);
+        assert_eq!(firsts, [4_095, 1_095, 2_191]);
+        let begun = Instant::now();
+        offers.add_trail(span(1, 9));
+        assert_eq!(offers.next_trail(REPEAT_AFTER).await, span(1, 9));
+        assert!(begun.elapsed() >= REPEAT_AFTER);
+        assert_eq!(offers.queues.lock().bytes, 0);
     }
 
     #[tokio::test(start_paused = true)]

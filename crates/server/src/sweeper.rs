@@ -108,12 +108,18 @@ impl Sweeper {
         if self.is_enabled() { self.0.engine.begin(sweep) } else { Ok(None) }
     }
 
-    /// Sweeps the spans that scans offer, until it is dropped. An idle node has no timer for this.
+    /// Sweeps the spans that scans offer and the trails of deletions, until it is dropped. An idle node has no timer for this.
     pub(crate) async fn run(self) {
         let sweeping = async {
             loop {
                 let span = self.0.offers.next(AGE.get()).await;
-                self.sweep_offered(span).await;
+                self.sweep_offered(span, 0).await;
+            }
+        };
+        let following = async {
+            loop {
+                let trail = self.0.offers.next_trail(AGE.get()).await;
+                self.sweep_offered(trail, 1).await;
             }
         };
         let flushing = async {
@@ -127,6 +133,7 @@ impl Sweeper {
         tokio::select! {
             biased;
             () = sweeping => {}
+            () = following => {}
             () = flushing => {}
         }
     }
@@ -151,7 +158,8 @@ impl Sweeper {
         Some(spans)
     }
 
-    async fn sweep_offered(&self, mut span: Span) {
+    /// It ends after a step that has moved fewer than `moved_min` entries.
+    async fn sweep_offered(&self, mut span: Span, moved_min: u64) {
         loop {
             let begun = Instant::now();
             let up_to_ts = self.now().sub(AGE.get());
@@ -163,7 +171,7 @@ impl Sweeper {
             }
             // The time includes the wait for a permit, so a busy node rests longer.
             sleep(begun.elapsed() / 2).await;
-            let Some(start) = progress.resume else { return };
+            let Some(start) = progress.resume.filter(|_| progress.moved >= moved_min) else { return };
             span = Span::new(start, sweep.span.end);
         }
     }

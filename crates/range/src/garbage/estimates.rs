@@ -127,6 +127,11 @@ impl RangeEstimates {
         self.entries[1..].partition_point(|entry| entry.range.span.start <= *key)
     }
 
+    /// The end of the range with this key.
+    pub(super) fn end_of_range(&self, key: &Key) -> Key {
+        self.entries[self.index_of(key)].range.span.end.clone()
+    }
+
     /// The index of the range with this key of the engine.
     pub(super) fn index_of_version(&self, mvcc_key: &[u8]) -> usize {
         self.entries[1..].partition_point(|entry| entry.mvcc_start.as_slice() <= mvcc_key)
