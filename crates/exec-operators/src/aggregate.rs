@@ -21,6 +21,7 @@ use super::ahead::{Window, want_spans};
 use super::arguments::Arguments;
 use super::chunks::Chunks;
 use super::cte::piece;
+use super::distinct_arguments::DistinctArguments;
 use super::groups::{Groups, Input};
 use super::key_filters::{have_no_effect, key_column};
 use super::pipeline::colocated::{Answer, GroupBy};
@@ -89,13 +90,24 @@ impl Aggregate<'_> {
         self.key_filters.drain(..).for_each(|filter| rows.add_key_filter(filter));
         let offered = if self.presorted.is_empty() { rows.pipeline(cx).await? } else { None };
         if let Some(pipeline) = offered {
+            let split = DistinctArguments::of(self.group_by, self.aggregates);
+            let (keys, partial, merged) = match &split {
+                Some(split) => (&split.group_by[..], &split.partial[..], &split.merged[..]),
+                None => (self.group_by, self.aggregates, self.aggregates),
+            };
             if self.is_plain()
-                && let Some(output) = pipeline.fit_aggregate(self.group_by, self.aggregates, cx)?
+                && let Some(output) = pipeline.fit_aggregate(keys, partial, cx)?
             {
                 cx.note_in_scan(self.plan);
-                let mut groups = Groups::new(self.group_by.len(), self.aggregates, Input::States, cx);
+                let mut groups = Groups::new(self.group_by.len(), merged, Input::States, cx);
                 let mut states = pipeline.into_states(output, cx);
-                while let Some(batch) = states.next(cx).await? {
+                while let Some(mut batch) = states.next(cx).await? {
+                    if let Some(split) = &split {
+                        if batch.width() != split.columns.len() {
+                            return Err(corrupt("a row of partial aggregates has another width"));
+                        }
+                        batch = batch.pick(&split.columns);
+                    }
                     merge_states(&mut groups, self.group_by.len(), &batch, cx).await?;
                 }
                 return Ok(Some(groups));

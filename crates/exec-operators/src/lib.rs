@@ -21,6 +21,7 @@ mod chunks;
 mod context;
 mod cte;
 mod distinct;
+mod distinct_arguments;
 pub mod dml;
 mod exactly_once;
 pub mod explain;

@@ -17,7 +17,7 @@ use crate::aggregate::{Accumulator, AggregateCall};
 use crate::expr::EvalContext;
 
 /// The share of a group in the index, at most.
-const INDEX_BYTES: usize = 32;
+pub(crate) const INDEX_BYTES: usize = 32;
 
 /// Groups with their aggregates' states.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ pub struct Grouping {
 impl Grouping {
     /// An empty table for keys of this width. With width 0 there is one group from the start.
     pub fn new(key_width: usize, calls: Vec<AggregateCall>) -> Grouping {
-        let widths = calls.iter().map(|c| c.partial_types().len()).collect();
+        let widths = calls.iter().map(|c| if c.distinct { 1 } else { c.partial_types().len() }).collect();
         let growing = calls.iter().map(|c| Accumulator::new(c).is_growing()).collect();
         let mut grouping = Grouping {
             calls,
@@ -159,7 +159,8 @@ impl Grouping {
         Ok(())
     }
 
-    /// Merges a row of partial states: the group's values, then the state of each aggregate.
+    /// Merges a row of partial states: the group's values, then the state of each aggregate. For an aggregate with
+    /// DISTINCT the row has one more value instead, and the aggregate's expressions are over that value alone.
     pub fn merge(&mut self, row: &[Datum]) -> Result<()> {
         if row.len() != self.key_width + self.widths.iter().sum::<usize>() {
             return Err(Error::new(
@@ -171,7 +172,10 @@ impl Grouping {
         let group = self.group(key);
         for at in 0..self.calls.len() {
             let (partial, more) = rest.split_at(self.widths[at]);
-            self.change(group, at, |state, _| state.merge(partial))?;
+            self.change(group, at, |state, call| match call.distinct {
+                true => state.update(call, partial, &EvalContext::none()),
+                false => state.merge(partial),
+            })?;
             rest = more;
         }
         Ok(())

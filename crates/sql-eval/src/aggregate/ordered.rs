@@ -2,11 +2,14 @@
 //!
 //! Their accumulator only keeps rows, each with its sort keys followed by its arguments. At the end the rows go through
 //! [`SortedInput`] in their order. A caller that lacks memory takes the rows away in sorted runs, and merges these.
+//!
+//! With DISTINCT and one argument of a simple type, a hash table keeps each value only once. `count` then needs no sort.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use datum::error::{Error, Result, sqlstate};
+use datum::hash::hash_key;
 use datum::types::Type;
 use datum::value::Datum;
 
@@ -15,6 +18,8 @@ use crate::builtin::Part;
 use crate::collation::calls::as_key;
 use crate::expr::{EvalContext, Expr};
 use crate::function::{ArgType, ReturnType};
+use crate::grouping::{GroupIndex, INDEX_BYTES};
+use crate::kernels::Kind;
 use crate::window::WindowKind;
 
 /// The hypothetical-set aggregates. Each takes any number of arguments.
@@ -42,10 +47,16 @@ pub(super) struct KeptRows {
     pub bytes: usize,
     /// Counts also the rows that were taken away.
     count: usize,
+    /// Finds the rows by their value, if [`AggregateCall::hashed_argument`] has one.
+    index: GroupIndex,
 }
 
 impl KeptRows {
     pub fn add(&mut self, call: &AggregateCall, row: &[Datum], ctx: &EvalContext<'_>) -> Result<()> {
+        if let Some(argument) = call.hashed_argument() {
+            self.add_if_new(argument.eval(row, ctx)?);
+            return Ok(());
+        }
         let keys = call.key_count();
         let mut kept = Vec::with_capacity(keys + call.args.len());
         kept.resize(keys, Datum::Null);
@@ -61,14 +72,31 @@ impl KeptRows {
                 *key = expr.eval(row, ctx)?;
             }
         }
-        self.bytes += 48 + kept.iter().map(Datum::memory_size).sum::<usize>();
-        self.count += 1;
-        self.rows.push(kept);
+        self.push(kept);
         Ok(())
+    }
+
+    fn add_if_new(&mut self, value: Datum) {
+        let hash = hash_key(std::slice::from_ref(&value));
+        if self.index.find(hash, |known| self.rows[known][0] == value).is_none() {
+            // The smallest index has room for several values.
+            self.bytes += if self.rows.is_empty() { 4 * INDEX_BYTES } else { INDEX_BYTES };
+            self.index.insert(hash, self.rows.len());
+            self.push(vec![value]);
+        }
+    }
+
+    fn push(&mut self, row: Vec<Datum>) {
+        self.bytes += 48 + row.iter().map(Datum::memory_size).sum::<usize>();
+        self.count += 1;
+        self.rows.push(row);
     }
 
     /// The result, if no rows were taken away.
     pub fn finish(&self, call: &AggregateCall, ctx: &EvalContext<'_>) -> Result<Datum> {
+        if call.function.kind == AggregateKind::Count && call.hashed_argument().is_some() {
+            return Ok(Datum::Int8(self.rows.iter().filter(|row| !row[0].is_null()).count() as i64));
+        }
         let mut rows: Vec<&Vec<Datum>> = self.rows.iter().collect();
         rows.sort_by(|a, b| {
             datum::interrupt::checkpoint();
@@ -84,6 +112,13 @@ impl AggregateCall {
     /// Whether its accumulator keeps rows.
     pub fn keeps_rows(&self) -> bool {
         self.distinct || !self.order_by.is_empty() || self.function.is_ordered_set()
+    }
+
+    /// Its only argument, if it has DISTINCT and two values count as equal exactly if they are equal datums.
+    fn hashed_argument(&self) -> Option<&Expr> {
+        let [argument] = self.args.as_slice() else { return None };
+        let is_simple = |ty: Type| Kind::of(ty).is_some() && ty != Type::Bpchar;
+        (self.distinct && self.key_count() == 0 && is_simple(argument.ty())).then_some(argument)
     }
 
     fn key_count(&self) -> usize {
@@ -147,6 +182,7 @@ impl Accumulator {
         let Some(kept) = &mut self.kept else { return Vec::new() };
         let mut rows = std::mem::take(&mut kept.rows);
         kept.bytes = 0;
+        kept.index = GroupIndex::default();
         rows.sort_by(|a, b| {
             datum::interrupt::checkpoint();
             call.compare_kept(a, b)

@@ -1,7 +1,7 @@
 //! [`GroupIndex`]: finds the number of a group by the hash of its key. The caller has the keys, and compares them.
 
 /// Open addressing, at most half full.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct GroupIndex {
     /// The upper half of a hash, then the number of its group plus one. 0 is free.
     slots: Vec<u64>,
