@@ -2,6 +2,7 @@
 //! protocol.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use base::{GroupId, Key, Span, Timestamp, TxnId};
@@ -39,9 +40,13 @@ pub struct Mark {
     pub limit: Option<Timestamp>,
 }
 
-/// The marks of one query, by the first keys of their ranges.
+/// The marks of one query.
 #[derive(Debug, Default)]
-pub struct Marks(Mutex<BTreeMap<Key, Entry>>);
+pub struct Marks {
+    /// By the first keys of their ranges.
+    entries: Mutex<BTreeMap<Key, Entry>>,
+    has_lagged: AtomicBool,
+}
 
 #[derive(Debug)]
 struct Entry {
@@ -88,6 +93,9 @@ impl Marks {
 
     /// Whether a new mark for the range is worth its call.
     pub fn may_ask(&self, range: &RangeDescriptor) -> bool {
+        if self.has_lagged.load(Ordering::Relaxed) {
+            return false;
+        }
         let entries = self.entries();
         entries
             .get(&range.span.start)
@@ -116,7 +124,13 @@ impl Marks {
         }
     }
 
-    /// The leaseholder has given no mark, or the replica lags. The rest of the query reads the range at its leaseholder.
+    /// A replica has not applied the index of its mark in time. Those of the other ranges probably lag too, and the query
+    /// must not wait for each in turn. So it asks for no further mark.
+    pub fn note_lag(&self) {
+        self.has_lagged.store(true, Ordering::Relaxed);
+    }
+
+    /// The range has no mark that its replica can use. The rest of the query reads the range at its leaseholder.
     pub fn give_up(&self, range: &RangeDescriptor) {
         let entry = Entry {
             group: range.id,
@@ -131,7 +145,7 @@ impl Marks {
     }
 
     fn entries(&self) -> MutexGuard<'_, BTreeMap<Key, Entry>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -226,6 +240,14 @@ mod tests {
         marks.insert(&range, &read(1, 10, 50), mark(7, Some(12)));
         assert_eq!(marks.insert(&range, &read(1, 13, 50), mark(8, None)), mark(8, Some(12)));
         assert_eq!(marks.insert(&range, &read(1, 20, 60), mark(9, None)), mark(9, None));
+    }
+
+    #[test]
+    fn a_query_waits_for_a_lagging_node_only_once() {
+        let marks = Marks::default();
+        assert!(marks.may_ask(&range(1, 9)));
+        marks.note_lag();
+        assert!(!marks.may_ask(&range(1, 9)));
     }
 
     #[test]

@@ -67,6 +67,7 @@ impl Router {
             if self.0.sender.await_applied(range.id, mark.applied).await {
                 return Some(marks.insert(range, read, mark));
             }
+            marks.note_lag();
         }
         marks.give_up(range);
         None
