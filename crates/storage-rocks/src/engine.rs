@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use rocksdb::{
-    ColumnFamily, DB, ErrorKind, FlushOptions, IngestExternalFileOptions, LiveFile, Range, ReadOptions,
+    Cache, ColumnFamily, DB, ErrorKind, FlushOptions, IngestExternalFileOptions, LiveFile, Range, ReadOptions,
     ReadTier, WriteOptions,
 };
 use storage::sorted::{Sorted, SortedFile, SortedWriter};
@@ -45,6 +45,8 @@ pub struct RocksEngine {
     shared: Arc<Shared>,
     /// Not in `shared`, which a snapshot keeps alive.
     newest: Arc<Newest>,
+    /// With its configured size. Only the data engine lends from it.
+    block_cache: Option<(Cache, usize)>,
 }
 
 pub(crate) struct Shared {
@@ -150,9 +152,16 @@ impl RocksEngine {
                 _lock: lock,
             }),
             newest: Arc::default(),
+            block_cache: None,
         };
         engine.shared.garbage.recall(&engine.shared);
         engine
+    }
+
+    /// Enables [`Engine::lend_cache`] for a block cache of this size.
+    pub(crate) fn with_block_cache(mut self, cache: Cache, bytes: usize) -> RocksEngine {
+        self.block_cache = Some((cache, bytes));
+        self
     }
 
     /// See [`Engine::damage`].
@@ -474,6 +483,12 @@ impl Engine for RocksEngine {
         // A damaged instance is not compacted, so slower writes would not help.
         let backlog = spaces.map(|space| crate::backlog::percent(&self.shared, *space)).max();
         backlog.filter(|_| self.damage().is_none()).unwrap_or(0)
+    }
+
+    fn lend_cache(&self, bytes: usize) {
+        if let Some((cache, configured_bytes)) = &self.block_cache {
+            cache.clone().set_capacity(configured_bytes - bytes.min(configured_bytes / 2));
+        }
     }
 
     fn sorted_directory(&self) -> Option<PathBuf> {

@@ -199,6 +199,7 @@ pub(crate) fn open_with(
     let log = instance("log", Durability::Log, vec![Space::Log])?;
     let data_spaces = vec![Space::Mvcc, Space::Local, Space::Past];
     let data = instance(new_data.unwrap_or("data"), Durability::Flush, data_spaces)?;
+    let data = data.with_block_cache(cache.clone(), options.cache_bytes);
     options.damage.iter().for_each(|why| data.set_damage(why));
     if created {
         write_format(path, Format { state: State::Ready, ..format })?;

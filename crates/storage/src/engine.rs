@@ -22,6 +22,7 @@ use crate::batch::WriteBatch;
 use crate::error::{Error, Result};
 use crate::mvcc::Version;
 use crate::sorted::{Sorted, SortedWriter};
+use crate::stripes::StripeView;
 
 /// A space of keys within an engine. Each space has its own keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -132,6 +133,11 @@ pub trait Engine: Send + Sync + 'static {
         }
     }
 
+    /// [`Engine::ingest`] of entries whose user keys all lie in these spans. So caches can keep the other keys.
+    fn ingest_within(&self, sorted: &Sorted, _spans: &[base::Span]) -> Result<()> {
+        self.ingest(sorted)
+    }
+
     /// [`Engine::ingest`] that saves a flush: the entries may survive a crash that loses earlier writes. This is the one
     /// exception to the rule that a crash leaves a prefix. Later writes never survive without them.
     /// All their user keys lie in the span.
@@ -183,6 +189,9 @@ pub trait Engine: Send + Sync + 'static {
     fn backlog_percent(&self) -> u8 {
         0
     }
+
+    /// Makes the block cache this much smaller than its configured size, because another cache has that memory.
+    fn lend_cache(&self, _bytes: usize) {}
 
     /// Where [`Engine::sorted_writer`] puts its files, if it writes any.
     fn sorted_directory(&self) -> Option<PathBuf> {
@@ -256,6 +265,11 @@ pub trait Snapshot: Send + Sync + 'static {
 
     /// A cursor over a space. It has no position before the first seek. It keeps the snapshot alive.
     fn cursor(&self, space: Space, options: CursorOptions) -> Result<Box<dyn Cursor>>;
+
+    /// The cache of columns, if the engine has one. A snapshot that changes what another one shows has none.
+    fn stripes(&self) -> Option<StripeView<'_>> {
+        None
+    }
 }
 
 /// The bounds of a cursor, and how it will be used.

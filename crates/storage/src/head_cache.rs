@@ -13,6 +13,8 @@
 //! has seen. If a head has not changed since `n`, and no write to its slot is in progress, then every snapshot that
 //! has seen `n` contains that head. A head is cached under the same condition: its slot was not written to since.
 //! *Not guaranteed*: anything, if the inner engine is written to directly.
+//!
+//! It counts each write anyway, so it also tells the [cache of columns](crate::stripes) of them.
 
 mod ingestions;
 mod slot;
@@ -34,6 +36,7 @@ use crate::error::Result;
 use crate::keys::{INTENT_SUFFIX, SUFFIX_LEN, Suffix, mvcc_prefix, split_mvcc, user_key_prefix};
 use crate::mvcc::{Version, VersionMeta, decode_version};
 use crate::sorted::{Sorted, SortedWriter};
+use crate::stripes::{NumberedWrite, StripeLimits, StripeView, Stripes, WriteCounts};
 
 base::threshold! {
     /// A larger newest version of a key is not cached: copying it costs as much as finding it.
@@ -54,15 +57,13 @@ pub struct HeadCache {
 struct Table {
     slots: Box<[Mutex<Slot>]>,
     hasher: foldhash::fast::FixedState,
-    /// The id of the last write that has begun.
-    begun: AtomicU64,
-    /// The number of the last write that has returned.
-    written: AtomicU64,
+    counts: Arc<WriteCounts>,
     /// The number of writes in progress that remove whole spans.
     clearing: AtomicU32,
     /// The number of the last write that has removed a whole span.
     cleared: AtomicU64,
     ingestions: Ingestions,
+    stripes: Stripes,
 }
 
 /// The first entry of a user key, or that the key has no entries.
@@ -133,6 +134,7 @@ struct Writing<'a> {
     table: &'a Table,
     batch: &'a WriteBatch,
     applied: bool,
+    for_stripes: Option<NumberedWrite<'a>>,
 }
 
 /// The operations of a batch, as far as the cache is concerned.
@@ -144,7 +146,14 @@ fn effects(batch: &WriteBatch) -> impl Iterator<Item = Op<'_>> {
 
 impl<'a> Writing<'a> {
     fn begin(table: &'a Table, batch: &'a WriteBatch) -> Writing<'a> {
-        let id = table.begun.fetch_add(1, Ordering::Relaxed) + 1;
+        let mut writing = Writing::of_heads(table, batch);
+        writing.for_stripes = table.stripes.begin_write(batch);
+        writing
+    }
+
+    /// The caller must tell the stripes.
+    fn of_heads(table: &'a Table, batch: &'a WriteBatch) -> Writing<'a> {
+        let id = table.counts.begun.fetch_add(1, Ordering::SeqCst) + 1;
         for op in effects(batch) {
             match op {
                 Op::Put { space: Space::Mvcc, key, .. } | Op::Delete { space: Space::Mvcc, key } => {
@@ -164,14 +173,15 @@ impl<'a> Writing<'a> {
                 _ => {}
             }
         }
-        Writing { table, batch, applied: false }
+        Writing { table, batch, applied: false, for_stripes: None }
     }
 }
 
 impl Drop for Writing<'_> {
     fn drop(&mut self) {
+        drop(self.for_stripes.take());
         let table = self.table;
-        let number = table.written.fetch_add(1, Ordering::SeqCst) + 1;
+        let number = table.counts.written.fetch_add(1, Ordering::SeqCst) + 1;
         for op in effects(self.batch) {
             match op {
                 Op::Put { space: Space::Mvcc, key, .. } | Op::Delete { space: Space::Mvcc, key } => {
@@ -201,12 +211,18 @@ impl HeadCache {
     /// Wraps `inner`, which must not be written to directly from now on. The cache takes at most about
     /// `bytes_max`, but has at least one slot.
     pub fn new(inner: Arc<dyn Engine>, bytes_max: usize) -> HeadCache {
+        HeadCache::with_stripes(inner, bytes_max, StripeLimits::default())
+    }
+
+    /// The same with a cache of columns.
+    pub fn with_stripes(inner: Arc<dyn Engine>, bytes_max: usize, stripes: StripeLimits) -> HeadCache {
+        let counts = Arc::new(WriteCounts::default());
         let slots = (0..(bytes_max / SLOT_BYTES).max(1)).map(|_| Mutex::default()).collect();
         let table = Table {
             slots,
             hasher: foldhash::fast::FixedState::default(),
-            begun: AtomicU64::new(0),
-            written: AtomicU64::new(0),
+            stripes: Stripes::new(&inner, counts.clone(), stripes),
+            counts,
             clearing: AtomicU32::new(0),
             cleared: AtomicU64::new(0),
             ingestions: Ingestions::default(),
@@ -225,8 +241,10 @@ impl HeadCache {
 impl Engine for HeadCache {
     fn snapshot(&self) -> Result<Arc<dyn Snapshot>> {
         // Read the number first. A write in between is then in the snapshot, but the snapshot does not count on it.
-        let seen = self.table.written.load(Ordering::SeqCst);
-        Ok(Arc::new(HeadSnapshot { inner: self.inner.snapshot()?, table: self.table.clone(), seen }))
+        let seen = self.table.counts.written.load(Ordering::SeqCst);
+        let seen_by_stripes = self.table.stripes.ended();
+        let inner = self.inner.snapshot()?;
+        Ok(Arc::new(HeadSnapshot { inner, table: self.table.clone(), seen, seen_by_stripes }))
     }
 
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>> {
@@ -234,7 +252,7 @@ impl Engine for HeadCache {
     }
 
     fn cached_version(&self, key: &[u8]) -> Result<Option<Option<Version>>> {
-        let seen = self.table.written.load(Ordering::SeqCst);
+        let seen = self.table.counts.written.load(Ordering::SeqCst);
         let Some(head) = self.table.find(&mvcc_prefix(key), seen) else { return Ok(None) };
         self.inner.check_readable()?;
         let Some((first, stored)) = head.entry() else { return Ok(Some(None)) };
@@ -275,19 +293,28 @@ impl Engine for HeadCache {
     }
 
     fn ingest(&self, sorted: &Sorted) -> Result<()> {
+        self.ingest_within(sorted, &[Span::all()])
+    }
+
+    fn ingest_within(&self, sorted: &Sorted, spans: &[Span]) -> Result<()> {
         if let Sorted::Batch(batch) = sorted {
             return self.around(batch, || self.inner.ingest(sorted));
         }
         // For the cache it is a range deletion: any head may change.
         let mut any = WriteBatch::new();
         any.delete_range(Space::Mvcc, &[], &[0xff]);
-        self.around(&any, || self.inner.ingest(sorted))
+        let mut writing = Writing::of_heads(&self.table, &any);
+        writing.for_stripes = self.table.stripes.begin_ingestion(spans);
+        self.inner.ingest(sorted)
     }
 
     fn ingest_ahead(&self, sorted: &Sorted, span: &Span) -> Result<()> {
         self.table.ingestions.begin(span);
+        self.table.counts.begun.fetch_add(1, Ordering::SeqCst);
+        let for_stripes = self.table.stripes.begin_ingestion(std::slice::from_ref(span));
         let ingested = self.inner.ingest_ahead(sorted, span);
-        self.table.ingestions.end(self.table.written.fetch_add(1, Ordering::SeqCst) + 1);
+        drop(for_stripes);
+        self.table.ingestions.end(self.table.counts.written.fetch_add(1, Ordering::SeqCst) + 1);
         ingested
     }
 
@@ -345,9 +372,14 @@ struct HeadSnapshot {
     inner: Arc<dyn Snapshot>,
     table: Arc<Table>,
     seen: u64,
+    seen_by_stripes: u64,
 }
 
 impl Snapshot for HeadSnapshot {
+    fn stripes(&self) -> Option<StripeView<'_>> {
+        self.table.stripes.view(self.seen_by_stripes)
+    }
+
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>> {
         // An intent is the first entry of its key.
         if space == Space::Mvcc

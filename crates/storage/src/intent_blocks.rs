@@ -279,6 +279,10 @@ impl Engine for IntentBlocks {
         self.inner.backlog_percent()
     }
 
+    fn lend_cache(&self, bytes: usize) {
+        self.inner.lend_cache(bytes);
+    }
+
     fn sorted_directory(&self) -> Option<PathBuf> {
         self.inner.sorted_directory()
     }

@@ -34,6 +34,7 @@ pub mod retained;
 pub mod size;
 pub mod sorted;
 pub mod split_key;
+pub mod stripes;
 pub mod sweeps;
 
 pub use batch::{Op, WriteBatch};

@@ -21,4 +21,14 @@ base::planted_bugs! {
     StepIgnoresCancellation,
     /// Against SW5: a version is written below one that a sweep has moved, and that one does not come back.
     LateVersionLeavesGap,
+    /// Against CC1: a stripe is cached although a key has an intent, or a version above the scan's timestamp.
+    StripeIsNotSettled,
+    /// Against CC1: a stripe serves a read below the timestamp of the scan that has filled it.
+    StripeServesOlderRead,
+    /// Against CC2: a write does not empty the stripe of its key.
+    WriteKeepsStripe,
+    /// Against CC2: a snapshot reads and fills a stripe although it has not seen its last write.
+    OldSnapshotUsesStripe,
+    /// Against CC3: range deletions and ingestions leave the stripes of their keys.
+    BulkChangeKeepsStripes,
 }

@@ -280,6 +280,10 @@ impl Engine for SweptEngine {
         self.0.inner.backlog_percent()
     }
 
+    fn lend_cache(&self, bytes: usize) {
+        self.0.inner.lend_cache(bytes);
+    }
+
     fn sorted_directory(&self) -> Option<PathBuf> {
         self.0.inner.sorted_directory()
     }

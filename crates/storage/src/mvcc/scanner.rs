@@ -14,6 +14,7 @@ use super::walk::Walk;
 use super::{ReadAt, ReadError};
 use crate::error::Result;
 use crate::keys::{INTENT_SUFFIX, Suffix, decode_mvcc_prefix};
+use crate::planted::{self, Bug};
 
 const INTENTS_MAX: usize = 128;
 
@@ -51,6 +52,7 @@ pub struct Scanner {
     intents: Vec<(Key, Intent)>,
     intents_max: usize,
     keys_after_intent: usize,
+    is_settled: bool,
 }
 
 /// The position of the cursor.
@@ -102,6 +104,7 @@ impl Scanner {
             intents: Vec::new(),
             intents_max: INTENTS_MAX,
             keys_after_intent: 0,
+            is_settled: !reverse,
         }
     }
 
@@ -190,6 +193,12 @@ impl Scanner {
         self.walk.key()
     }
 
+    /// Whether a forward scan has met no intent, and no version above its timestamp. Then each later timestamp has the
+    /// same rows so far (CC1).
+    pub fn is_settled(&self) -> bool {
+        self.is_settled || planted::on(Bug::StripeIsNotSettled)
+    }
+
     /// The most deleted keys that it has met in a row, since the last call.
     pub fn take_dead_run(&mut self) -> u64 {
         std::mem::take(&mut self.walk.dead_run.longest)
@@ -270,7 +279,9 @@ impl Scanner {
 
     /// Moves from the first entry of a key to its visible version.
     fn see_forward(&mut self) -> Result<Visibility, ReadError> {
-        if self.walk.suffix()? == Suffix::Intent {
+        let first = self.walk.suffix()?;
+        self.is_settled &= matches!(first, Suffix::Version(ts) if ts <= self.at.read_ts);
+        if first == Suffix::Intent {
             if let Some(seen) = self.meet_intent()? {
                 return Ok(seen);
             }

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use crate::engine::{Cursor, CursorOptions, Snapshot, Space};
 use crate::error::Result;
 use crate::keys::mvcc_span;
+use crate::stripes::StripeView;
 
 /// A snapshot whose cursors within a span take turns at one cursor of another snapshot.
 pub(super) struct SharingSnapshot(Arc<Pool>);
@@ -53,6 +54,10 @@ impl Snapshot for SharingSnapshot {
         }
         let (pool, lower, upper) = (self.0.clone(), options.lower, options.upper);
         Ok(Box::new(PartCursor { pool, shared: None, lower, upper, since: options.since, is_valid: false }))
+    }
+
+    fn stripes(&self) -> Option<StripeView<'_>> {
+        self.0.snapshot.stripes()
     }
 }
 
