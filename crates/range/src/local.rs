@@ -28,6 +28,7 @@ use proto::{
 };
 use storage::keys::{RangeState, range_state_key};
 use storage::mvcc::Decided;
+use storage::stripes::StripeLimits;
 use storage::{Engine, HeadCache, MemEngine, Space};
 
 pub use clock::ManualClock;
@@ -78,7 +79,8 @@ impl LocalKv {
     /// # Panics
     /// If the engine cannot be read.
     pub fn over(engine: Arc<dyn Engine>, clock: Clock, splits: &[Key], settings: Settings) -> LocalKv {
-        let engine = Arc::new(HeadCache::new(engine, HEAD_CACHE_BYTES));
+        let stripes = StripeLimits::for_block_cache(0, &base::metrics::Registry::default());
+        let engine = Arc::new(HeadCache::with_stripes(engine, HEAD_CACHE_BYTES, stripes));
         let world = Arc::new_cyclic(|this| World {
             this: this.clone(),
             engine,

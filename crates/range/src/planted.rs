@@ -117,6 +117,10 @@ base::planted_bugs! {
     GroupServesItsHull,
     /// RG7: a leave holds up only the requests for its first span.
     LeaveGuardsFirstSpan,
+    /// CC4: a scan returns all rows of a cached stripe, also those outside of its span.
+    StripeExceedsSpan,
+    /// CC5: a scan that fills a stripe takes an intent or an error for the end of its rows.
+    StripeHidesError,
     /// G4: a deferred update is applied without its filter and its checks.
     DeltaSkipsCheck,
     /// No row lock is packed, and a full lock table refuses all further ones.

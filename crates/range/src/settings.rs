@@ -76,6 +76,12 @@ pub struct Settings {
     /// Rows that a scan reads before it asks for helpers. They take some milliseconds, so the cost of dividing the rest
     /// is small beside them.
     pub scan_rows_alone: u64,
+    /// Rows from which on a scan uses the cache of columns.
+    pub stripe_scan_rows: u64,
+    /// The most rows of a stripe of that cache.
+    pub stripe_rows: u64,
+    /// Counts the rows that scans read from it.
+    pub cached_rows: Counter,
     /// Counts the keys that scans and validations of spans look at, also the deleted ones.
     pub scanned_keys: Counter,
     /// Counts the old versions and tombstones that scans pass.
@@ -129,6 +135,10 @@ base::threshold! {
     SCAN_ROWS_PER_TURN: u64 = 1_024, Count "range.scan_turn_keys", drawn 2..=64;
     /// The rows that a scan reads before it asks other threads for help.
     SCAN_ROWS_ALONE: u64 = 32_768, Count "range.parallel_scan_rows", drawn 2..=256;
+    /// A scan of this many rows is noted by the cache of columns, so that the next one fills it.
+    STRIPE_SCAN_ROWS: u64 = 512, Count "cache.stripe_scan_rows", drawn 1..=4;
+    /// The most rows of a stripe in the cache of columns.
+    STRIPE_ROWS: u64 = 256, Count "cache.stripe_rows", drawn 2..=8;
     /// The unpacked row locks of a range. From a quarter of them on, locks are packed early. From half of them on,
     /// new keys are not claimed.
     LOCKS_MAX: usize = 200_000, Count "contention.lock_table_size", drawn 16..=256;
@@ -150,6 +160,9 @@ impl Default for Settings {
             answer_bytes_max: ANSWER_BYTES_MAX.get(),
             scan_rows_per_turn: SCAN_ROWS_PER_TURN.get(),
             scan_rows_alone: SCAN_ROWS_ALONE.get(),
+            stripe_scan_rows: STRIPE_SCAN_ROWS.get(),
+            stripe_rows: STRIPE_ROWS.get(),
+            cached_rows: Counter::default(),
             scanned_keys: Counter::default(),
             dead_entries: Counter::default(),
             sweep_offers: Arc::default(),

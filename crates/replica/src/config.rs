@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use admission::Admission;
 use storage::engine::share_of_block_cache;
+use storage::stripes::StripeLimits;
 
 use crate::pending_writes::PendingWrites;
 
@@ -47,6 +48,8 @@ pub struct Config {
     pub pending_writes: PendingWrites,
     /// The size of the cache of newest versions ([`storage::HeadCache`]).
     pub head_cache_bytes: usize,
+    /// The size of the cache of columns, and its metrics.
+    pub stripes: StripeLimits,
     /// How long a request waits for this replica to become leaseholder before it fails.
     pub leaseholder_wait_max: Duration,
     /// A range's size is estimated again after this time even without writes, because data move from memory to files.
@@ -92,6 +95,7 @@ impl Default for Config {
             admission: Admission::default(),
             pending_writes: PendingWrites::default(),
             head_cache_bytes: HEAD_CACHE_BYTES.get(),
+            stripes: StripeLimits::default(),
             leaseholder_wait_max: Duration::from_secs(2),
             size_check_interval: Duration::from_secs(60),
         }

@@ -304,7 +304,8 @@ impl Store {
     pub async fn open(parts: Parts) -> Result<Store, OpenError> {
         parts.config.check().map_err(OpenError::Config)?;
         let Engines { data, log } = parts.engines;
-        let engines = Engines { data: Arc::new(HeadCache::new(data, parts.config.head_cache_bytes)), log };
+        let data = HeadCache::with_stripes(data, parts.config.head_cache_bytes, parts.config.stripes.clone());
+        let engines = Engines { data: Arc::new(data), log };
         let metrics = Metrics::register(&parts.metrics);
         let snapshot_rate =
             SnapshotRate::new(parts.config.snapshot_bytes_per_second, metrics.snapshot_sent_bytes.clone())

@@ -7,8 +7,8 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use rocksdb::{
-    Cache, ColumnFamily, DB, ErrorKind, FlushOptions, IngestExternalFileOptions, LiveFile, Range, ReadOptions,
-    ReadTier, WriteOptions,
+    Cache, ColumnFamily, DB, ErrorKind, FlushOptions, IngestExternalFileOptions, LiveFile, Range,
+    ReadOptions, ReadTier, WriteOptions,
 };
 use storage::sorted::{Sorted, SortedFile, SortedWriter};
 use storage::{Engine, EngineStats, Error, Health, Op, Result, Snapshot, Space, WriteBatch};

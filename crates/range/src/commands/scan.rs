@@ -2,6 +2,7 @@
 
 pub(crate) mod batch;
 pub(crate) mod parallel;
+mod stripes;
 
 use std::sync::Arc;
 
@@ -13,6 +14,7 @@ use storage::keys::decode_mvcc_prefix;
 use storage::{Engine, ReadAt, Reader, Scanner};
 
 use self::parallel::Team;
+use self::stripes::Striping;
 use crate::leaseholder::Core;
 use crate::promises::Promises;
 use crate::read::{Extent, ReadSpec, read_at};
@@ -91,7 +93,7 @@ pub(crate) fn short_answer(
     }
     let mut pass = Pass::new(source, request, &request.span, at, settings, group)?;
     pass.rows_per_turn = pass.rows_per_turn.min(proto::SHORT_SCAN_KEYS.get());
-    let Progress::Done(resume) = pass.turn(settings)? else { return Ok(None) };
+    let Progress::Done(resume) = pass.turn_in_engine(None, settings)? else { return Ok(None) };
     Ok(Some(ScanResponse { rows: pass.sink.finish()?, resume, examined: pass.examined }))
 }
 
@@ -106,7 +108,7 @@ async fn read_once(
     let mut pass = Pass::new(&source, request, &request.span, at, settings, group)?;
     let mut alone = 0;
     let resume = loop {
-        match pass.turn(settings)? {
+        match pass.turn(&source, settings)? {
             Progress::More => {}
             Progress::Done(resume) => break resume,
         }
@@ -115,9 +117,8 @@ async fn read_once(
             alone = 0;
             if parallel::pays(request, pass.bytes(), pass.byte_limit)
                 && admission::payer().is_none_or(|payer| !payer.is_held())
-                && let Some(rest) = pass.rest()?
             {
-                let rest = parallel::within_page(engine, &source, request, &pass, rest);
+                let rest = parallel::within_page(engine, &source, request, &pass, pass.span.clone());
                 let rest = rest.map_err(|e| e.into_kv(group))?;
                 if let Some(team) = Team::gather(engine, &source, request, &rest, at, settings, group)? {
                     return Ok((team.finish(pass).await?, None));
@@ -155,6 +156,10 @@ struct Pass {
     locked: Option<Vec<Key>>,
     /// How many rows it has read.
     examined: u64,
+    at: ReadAt,
+    striping: Striping,
+    /// The work of the last turn if it has ended with [`Progress::More`], in keys of the engine.
+    turn_keys: u64,
 }
 
 /// The state of a pass after a turn.
@@ -199,62 +204,106 @@ impl Pass {
             byte_limit: if byte_limit == 0 { bytes_max } else { bytes_max.min(byte_limit) },
             locked: read.lock.map(|_| Vec::new()),
             examined: 0,
+            at,
+            striping: Striping::of(request),
+            turn_keys: 0,
         })
     }
 
-    /// Reads the next rows.
-    fn turn(&mut self, settings: &Settings) -> Result<Progress, KvError> {
+    /// Goes on with another span, and stops at its first intent.
+    fn restart(&mut self, source: &Source, span: &Span) -> Result<(), KvError> {
+        let scanner = source.reader.scan(span, self.reverse, self.at);
+        self.scanner = scanner.map_err(|e| e.into_kv(self.group))?.with_intents_max(1);
+        self.span = span.clone();
+        self.striping.restart();
+        Ok(())
+    }
+
+    /// Reads the next rows with the scanner. `scanner_end` is where that ends, if it does not cover the rest.
+    fn turn_in_engine(
+        &mut self,
+        scanner_end: Option<&Key>,
+        settings: &Settings,
+    ) -> Result<Progress, KvError> {
         let examined_earlier = self.examined;
         let Pass { scanner, sink, rows_left, byte_limit, locked, rows_per_turn, examined, .. } = self;
         let budget = *rows_per_turn as usize;
-        // The key of the row that has reached a limit.
-        let mut full_at = None;
-        let visited = match sink {
-            Sink::Raw(rows) => scanner.visit(true, budget, |key, value| {
-                rows.push(key, value);
-                (*examined, *rows_left) = (*examined + 1, *rows_left - 1);
-                if let Some(locked) = locked {
-                    locked.push(Key::from(key));
-                }
-                if *rows_left == 0 || rows.size() >= *byte_limit {
-                    full_at = Some(Key::from(key));
-                }
-                full_at.is_none()
-            }),
-            Sink::Program(runner) => {
-                let (examined_before, passed_before) = (runner.examined(), runner.passed());
-                let bytes = usize::try_from(*byte_limit).unwrap_or(usize::MAX);
-                runner.set_limits(Limits { rows: *rows_left, bytes });
-                let visited = scanner.visit(false, budget, |key, value| runner.push(key, value));
-                let flushed = runner.flush();
-                *examined += runner.examined() - examined_before;
-                *rows_left -= runner.passed() - passed_before;
-                if let Some(locked) = locked {
-                    locked.append(&mut runner.take_keys());
-                }
-                full_at = flushed?;
-                visited
+        // The second is the key of the row that has reached a limit.
+        let (visited, full_at) = match sink {
+            Sink::Raw(rows) => {
+                let mut full_at = None;
+                let visited = scanner.visit(true, budget, |key, value| {
+                    rows.push(key, value);
+                    (*examined, *rows_left) = (*examined + 1, *rows_left - 1);
+                    if let Some(locked) = locked {
+                        locked.push(Key::from(key));
+                    }
+                    if *rows_left == 0 || rows.size() >= *byte_limit {
+                        full_at = Some(Key::from(key));
+                    }
+                    full_at.is_none()
+                });
+                (visited, full_at)
             }
+            Sink::Program(_) => self.run_program(|scanner, runner| {
+                scanner.visit(false, budget, |key, value| runner.push(key, value))
+            })?,
         };
         let is_full = full_at.is_some();
         let rest = match full_at {
             // The scanner may be ahead of that row. What it has met there, such as an intent, is for the next page.
             Some(last) => self.rest_behind(last),
             None => match visited.map_err(|e| e.into_kv(self.group))? {
-                true => self.rest()?,
-                false => None,
+                true => self.rest_behind(self.scanner.last_key().map_err(|e| e.into_kv(self.group))?),
+                false => scanner_end.and_then(|end| self.rest_from(end.clone())),
             },
         };
-        let rows = self.examined - examined_earlier;
+        self.end_turn(rest, is_full, self.examined - examined_earlier, settings)
+    }
+
+    /// Lets `feed` give rows to the program. Also returns the key of the row that has reached a limit.
+    #[inline]
+    fn run_program<T>(
+        &mut self,
+        feed: impl FnOnce(&mut Scanner, &mut BatchRunner) -> T,
+    ) -> Result<(T, Option<Key>), KvError> {
+        let Sink::Program(runner) = &mut self.sink else {
+            return Err(KvError::Corrupt("a scan has no program".into()));
+        };
+        let (examined_before, passed_before) = (runner.examined(), runner.passed());
+        let bytes = usize::try_from(self.byte_limit).unwrap_or(usize::MAX);
+        runner.set_limits(Limits { rows: self.rows_left, bytes });
+        let fed = feed(&mut self.scanner, runner);
+        let flushed = runner.flush();
+        self.examined += runner.examined() - examined_before;
+        self.rows_left -= runner.passed() - passed_before;
+        if let Some(locked) = &mut self.locked {
+            locked.append(&mut runner.take_keys());
+        }
+        Ok((fed, flushed?))
+    }
+
+    /// Ends a turn in which the scanner has read so many rows.
+    fn end_turn(
+        &mut self,
+        rest: Option<Span>,
+        is_full: bool,
+        rows: u64,
+        settings: &Settings,
+    ) -> Result<Progress, KvError> {
         self.note_dead_entries(settings, rows, rest.as_ref());
         self.survey_up_to(rows, rest.as_ref())?;
-        Ok(match rest {
+        Ok(self.go_on(rest, is_full))
+    }
+
+    fn go_on(&mut self, rest: Option<Span>, is_full: bool) -> Progress {
+        match rest {
             Some(rest) if !is_full => {
                 self.span = rest;
                 Progress::More
             }
             rest => Progress::Done(rest),
-        })
+        }
     }
 
     /// Counts the dead entries of this turn, for the node and for EXPLAIN ANALYZE, and offers its span for a sweep.
@@ -294,9 +343,9 @@ impl Pass {
         self.sink.bytes()
     }
 
-    /// The part of the span behind the last key that was handled.
-    fn rest(&self) -> Result<Option<Span>, KvError> {
-        Ok(self.rest_behind(self.scanner.last_key().map_err(|e| e.into_kv(self.group))?))
+    /// The part of the span from this key on, in a forward scan.
+    fn rest_from(&self, start: Key) -> Option<Span> {
+        Some(Span::new(start, self.span.end.clone())).filter(|rest| !rest.is_empty())
     }
 
     fn rest_behind(&self, last: Key) -> Option<Span> {

@@ -273,7 +273,7 @@ fn ingest(data: &dyn Engine, range: &RangeDescriptor, sorted: &mut Option<Sorted
         }
     }
     data.write_reserved(&batch, false)?;
-    data.ingest(entries)?;
+    data.ingest_within(entries, range.spans())?;
     *sorted = None;
     Ok(())
 }
@@ -316,7 +316,7 @@ pub(crate) fn install(
     data.write_reserved(&batch, true)?;
     if let Some(receipt) = &receipt {
         base::sometimes!("a returning replica ingested its snapshot");
-        data.ingest(&retained::recall(data, receipt)?)?;
+        data.ingest_within(&retained::recall(data, receipt)?, new.spans())?;
     }
     // Pieces without rows may use the reserve of the disk: each further attempt would ingest the files again.
     write_pieces(data, group, staged.pieces, |piece| {

@@ -148,7 +148,8 @@ impl StripeView<'_> {
             let now = map.tick();
             stripe.visit(now);
             if let Some((content, bytes)) = content.filter(|_| self.has_seen(&stripe)) {
-                stripe.cached = Some(Cached { content, bytes, settled_ts: read_ts, used: now, was_read: false });
+                stripe.cached =
+                    Some(Cached { content, bytes, settled_ts: read_ts, used: now, was_read: false });
                 // The keys are as they were when the earlier content was made.
                 if let Some((start, old)) = map.at(span.start.as_bytes())
                     && (start, &old.end) == (&span.start, &span.end)
@@ -163,7 +164,8 @@ impl StripeView<'_> {
             map.split(&span.start);
             map.split(&span.end);
             map.remove_within(&span);
-            let before = map.ending_at(&span.start).filter(|(_, before)| is_small && before.size == Size::Small);
+            let before =
+                map.ending_at(&span.start).filter(|(_, before)| is_small && before.size == Size::Small);
             let joined_start = before.map(|(start, _)| start.clone()).filter(|start| *start >= scanned.start);
             if let Some(before) = joined_start.as_ref().and_then(|start| map.remove(start)) {
                 // The next scan fills one stripe for both.
@@ -199,7 +201,10 @@ impl StripeView<'_> {
         for (_, stripe) in state.map.overlapping(span) {
             passed += weight(stripe)?;
             if passed * count >= total * (parts.len() + 1) && stripe.end < span.end {
-                parts.push(Span::new(std::mem::replace(&mut rest.start, stripe.end.clone()), stripe.end.clone()));
+                parts.push(Span::new(
+                    std::mem::replace(&mut rest.start, stripe.end.clone()),
+                    stripe.end.clone(),
+                ));
             }
         }
         parts.push(rest);
@@ -213,14 +218,17 @@ impl StripeView<'_> {
 
     fn can_read(&self, stripe: &Stripe, read_ts: Timestamp, serves: &dyn Fn(&Content) -> bool) -> bool {
         // CC1
-        let is_settled = |cached: &Cached| cached.settled_ts <= read_ts || planted::on(Bug::StripeServesOlderRead);
+        let is_settled =
+            |cached: &Cached| cached.settled_ts <= read_ts || planted::on(Bug::StripeServesOlderRead);
         self.has_seen(stripe)
             && stripe.cached.as_ref().is_some_and(|cached| is_settled(cached) && serves(&cached.content))
     }
 
     /// For a scan whose next key lies in a stripe that cannot serve it.
     fn fill_or_read(&self, map: &mut StripeMap, rest: &Span) -> Stretch {
-        let Some((start, stripe)) = map.at(rest.start.as_bytes()) else { return Stretch::Plain(gap_end(map, rest)) };
+        let Some((start, stripe)) = map.at(rest.start.as_bytes()) else {
+            return Stretch::Plain(gap_end(map, rest));
+        };
         let mut end = (&stripe.end).min(&rest.end).clone();
         // To fill a part would cost the other scans their content.
         let would_split = stripe.cached.is_some() && (*start != rest.start || stripe.end > rest.end);
@@ -230,7 +238,11 @@ impl StripeView<'_> {
         // It evicts only what no scan has used while two have passed here. So a scan of a table that does not fit keeps
         // the stripes at its start.
         let before = stripe.visits[1];
-        if would_split || is_hot || !self.has_seen(stripe) || !map.make_room(self.stripes.limits.bytes_max, before) {
+        if would_split
+            || is_hot
+            || !self.has_seen(stripe)
+            || !map.make_room(self.stripes.limits.bytes_max, before)
+        {
             return Stretch::Plain(end);
         }
         let cached = map.at(rest.start.as_bytes()).and_then(|(_, stripe)| stripe.cached.as_ref());

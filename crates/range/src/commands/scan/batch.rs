@@ -221,13 +221,11 @@ impl Reading<'_> {
                 if self.budget.is_spent() {
                     break;
                 }
-                let scanner = source.reader.scan(&spans[position], scan.reverse, self.at);
-                pass.scanner = scanner.map_err(|e| e.into_kv(self.group))?.with_intents_max(1);
-                pass.span = spans[position].clone();
+                pass.restart(&source, &spans[position])?;
             }
             let bytes = pass.bytes();
             (pass.rows_left, pass.byte_limit, pass.examined) = (rows_max, bytes + page_bytes, 0);
-            let resume = self.run(&mut pass).await;
+            let resume = self.run(&mut pass, &source).await;
             self.budget.bytes = self.budget.bytes.saturating_sub(pass.bytes().saturating_sub(bytes) * factor);
             let rows = (rows_max - pass.rows_left) as usize;
             outcomes.push(Outcome { position, rows, examined: pass.examined, resume });
@@ -251,12 +249,12 @@ impl Reading<'_> {
     }
 
     /// Reads the span of the pass up to one of its limits, or of the batch. Returns what is left of it.
-    async fn run(&mut self, pass: &mut Pass) -> Result<Option<Span>, KvError> {
+    async fn run(&mut self, pass: &mut Pass, source: &Source) -> Result<Option<Span>, KvError> {
         loop {
             let before = pass.examined;
-            let progress = pass.turn(self.settings);
+            let progress = pass.turn(source, self.settings);
             let keys = match progress {
-                Ok(Progress::More) => self.settings.scan_rows_per_turn,
+                Ok(Progress::More) => pass.turn_keys,
                 _ => pass.examined - before + SEEK_KEYS,
             };
             if self.budget.ends_turn(keys, self.settings) {

@@ -163,7 +163,11 @@ impl Team {
             return Ok(None);
         }
         let count = (helpers.len() + 1) * PARTS_PER_THREAD;
-        let parts = divide(engine, &**source.reader.snapshot(), rest, count).map_err(|e| e.into_kv(group))?;
+        let snapshot = source.reader.snapshot();
+        let parts = match snapshot.stripes().and_then(|stripes| stripes.divide(rest, count)) {
+            Some(parts) => parts,
+            None => divide(engine, &**snapshot, rest, count).map_err(|e| e.into_kv(group))?,
+        };
         if parts.len() < 2 {
             return Ok(None);
         }
@@ -302,7 +306,7 @@ impl Worker {
                 (part, Pass::new(&self.source, &job.request, span, job.at, &job.settings, job.group))
             }
         };
-        let answer = match pass.and_then(|mut pass| Ok((pass.turn(&job.settings)?, pass))) {
+        let answer = match pass.and_then(|mut pass| Ok((pass.turn(&self.source, &job.settings)?, pass))) {
             Ok((Progress::More, pass)) => {
                 self.current = Some((part, pass));
                 return true;

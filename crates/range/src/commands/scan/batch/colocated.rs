@@ -67,10 +67,8 @@ impl Reading<'_> {
             };
             let mut pass = Pass::new(&source, &request, span, self.at, self.settings, self.group)?;
             for part in &scan.spans {
-                let scanner = source.reader.scan(part, false, self.at);
-                pass.scanner = scanner.map_err(|e| e.into_kv(self.group))?.with_intents_max(1);
-                pass.span = part.clone();
-                let rest = self.run(&mut pass).await?;
+                pass.restart(&source, part)?;
+                let rest = self.run(&mut pass, &source).await?;
                 if rest.is_some() || pass.bytes() >= pass.byte_limit {
                     return Ok(None);
                 }
