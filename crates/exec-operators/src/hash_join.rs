@@ -14,6 +14,7 @@ use sql_eval::join::{ColumnFilter, JoinTable};
 use sql_eval::program::ProbeKind;
 use sql_eval::{EvalContext, Expr};
 
+use super::band_search::BandSearch;
 use super::catalog_join::Join;
 use super::catalog_links::JoinSide;
 use super::key_filters::{BuildKeys, have_no_effect, key_column};
@@ -21,6 +22,9 @@ use super::partitions::{Budget, Partition, Partitions};
 use super::pipeline::{self, Offer, Pipeline};
 use super::subquery_cache::{self, is_correlated, members};
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build_below, eval_into, eval_row, node_id};
+
+/// With so many rows for each key, a [`BandSearch`] at the gateway is faster than a test of all pairs in a scan.
+const SEARCHED_CHAIN_ROWS: usize = 16;
 
 base::threshold! {
     /// The pairs that a hash join tries before it checks for cancellation.
@@ -38,6 +42,8 @@ pub(super) struct HashJoin<'p> {
     is_shared: bool,
     /// Which rows of the table have matched, if the join needs to know.
     matched: Vec<bool>,
+    /// Set if the residual has a band for a column of the table.
+    band: Option<Box<BandSearch<'p>>>,
     /// The current left batch, the row in it, its next candidate if it was interrupted, and whether one has matched.
     batch: Option<(Batch, usize, Option<u32>, bool)>,
     /// The key of the current left row.
@@ -121,6 +127,7 @@ impl<'p> HashJoin<'p> {
             table: None,
             is_shared,
             matched: Vec::new(),
+            band: None,
             batch: None,
             keys: Vec::new(),
             tail: None,
@@ -152,7 +159,8 @@ impl<'p> HashJoin<'p> {
             if is_left_large && self.tail.is_none() { self.left.rows.pipeline(cx).await? } else { None };
         if let Some(mut pipeline) = offered {
             let (conditions, right) = ((self.left.keys, self.residual), (self.right.plan, &table.rows));
-            if let Some(kind) = self.probe_kind()
+            let has_long_chains = table.rows.rows().len() >= SEARCHED_CHAIN_ROWS * table.rows.keys().len();
+            if let Some(kind) = self.probe_kind().filter(|_| self.band.is_none() || !has_long_chains)
                 && let Some(join) = pipeline.fit_join(kind, conditions, right, cx)?
             {
                 pipeline.add_join(join, table.rows, table.budget);
@@ -250,6 +258,7 @@ impl<'p> HashJoin<'p> {
     }
 
     fn begin_probe(&mut self, table: &Table) {
+        self.band = BandSearch::new(self.residual, self.kind, self.left.width, table.rows.rows().len());
         if self.keeps_right() {
             self.matched = vec![false; table.rows.rows().len()];
         }
@@ -300,7 +309,13 @@ impl<'p> HashJoin<'p> {
                 let (left, mut next) = match interrupted.take() {
                     None => {
                         let left = split_key(shape, batch.row(*row), &mut self.keys, cx).await?;
-                        (left, table.rows.first(&self.keys))
+                        match (table.rows.first(&self.keys), &mut self.band) {
+                            (Some(first), Some(band)) => {
+                                let following = |at: u32| table.rows.following(at);
+                                (left, band.first(first, following, table.rows.rows(), left, cx))
+                            }
+                            (first, _) => (left, first),
+                        }
                     }
                     next => (&batch.row(*row)[..shape.0], next),
                 };
@@ -311,6 +326,9 @@ impl<'p> HashJoin<'p> {
                     }
                     tried += 1;
                     next = table.rows.following(at);
+                    if let Some(band) = &mut self.band {
+                        next = band.following(next);
+                    }
                     if semi && self.residual.is_none() {
                         *matched = true;
                         break;

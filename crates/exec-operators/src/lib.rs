@@ -13,6 +13,7 @@ mod append;
 mod apply;
 mod arguments;
 mod as_owner;
+mod band_search;
 mod calls_ahead;
 mod catalog_join;
 mod catalog_keys;

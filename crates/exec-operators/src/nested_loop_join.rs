@@ -1,4 +1,6 @@
 //! Joins on any condition: the right side is kept in memory and compared with each left row.
+//!
+//! If the condition has a band, a [`BandSearch`] leaves out most pairs.
 
 use std::sync::Arc;
 
@@ -7,6 +9,7 @@ use datum::{Batch, Datum, Result};
 use sql::plan::{JoinKind, Pace, Plan};
 use sql_eval::{EvalContext, Expr};
 
+use super::band_search::BandSearch;
 use super::catalog_join::{Ended, Join};
 use super::catalog_links::JoinSide;
 use super::{BoxOperator, Cx, Next, Operator, build, collect};
@@ -26,17 +29,36 @@ pub(super) struct NestedLoopJoin<'p> {
     pace: Pace,
     /// The left input has no effects, so it need not run if no row can come out.
     may_skip_left: bool,
-    inner: Option<Inner>,
+    inner: Option<Inner<'p>>,
     /// The current left batch, the row in it, the next right row to try, and whether the left row has matched.
     batch: Option<(Batch, usize, usize, bool)>,
     /// After the left side: the position in the right rows, of which the unmatched ones are returned.
     tail: usize,
 }
 
-struct Inner {
+struct Inner<'p> {
     rows: Arc<Batch>,
     matched: Vec<bool>,
+    band: Option<Box<BandSearch<'p>>>,
+    /// The current left row has got its first candidate.
+    has_begun: bool,
     _memory: Reservation,
+}
+
+impl Inner<'_> {
+    /// The first row to try for a left row, or else the number of the rows.
+    fn first(&mut self, left: &[Datum], cx: &Cx<'_>) -> usize {
+        let Some(band) = &mut self.band else { return 0 };
+        let count = self.rows.len();
+        let following = |at: u32| (at as usize + 1 < count).then_some(at + 1);
+        band.first(0, following, &self.rows, left, cx).map_or(count, |at| at as usize)
+    }
+
+    /// The same after this row.
+    fn following(&mut self, row: usize) -> usize {
+        let Some(band) = &mut self.band else { return row + 1 };
+        band.following(Some(row as u32 + 1)).map_or(self.rows.len(), |at| at as usize)
+    }
 }
 
 impl<'p> NestedLoopJoin<'p> {
@@ -83,7 +105,8 @@ impl<'p> NestedLoopJoin<'p> {
             JoinKind::Right | JoinKind::Full => vec![false; rows.len()],
             _ => Vec::new(),
         };
-        self.inner = Some(Inner { rows, matched, _memory: memory });
+        let band = BandSearch::new(self.on, self.kind, self.left_width, rows.len());
+        self.inner = Some(Inner { rows, matched, band, has_begun: false, _memory: memory });
         Ok(())
     }
 }
@@ -132,6 +155,9 @@ impl Operator for NestedLoopJoin<'_> {
                 let Some((batch, row, from, matched)) = &mut self.batch else { continue };
                 while *row < batch.len() && out.len() < rows_max && tried < TRIED_MAX.get() {
                     let left = batch.row(*row);
+                    if !std::mem::replace(&mut inner.has_begun, true) {
+                        *from = inner.first(left, cx);
+                    }
                     pair.clear();
                     pair.extend_from_slice(left);
                     // A comparison returned NULL, so NOT IN is not true.
@@ -155,7 +181,7 @@ impl Operator for NestedLoopJoin<'_> {
                             unknown = true;
                             break;
                         }
-                        *from += 1;
+                        *from = inner.following(*from);
                     }
                     if !*matched && !unknown && *from < inner.rows.len() {
                         // The output is full, or it is time to yield: continue with this row later.
@@ -176,7 +202,7 @@ impl Operator for NestedLoopJoin<'_> {
                         _ => {}
                     }
                     *row += 1;
-                    *from = 0;
+                    inner.has_begun = false;
                     *matched = false;
                 }
                 if *row >= batch.len() {

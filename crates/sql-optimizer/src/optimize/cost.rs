@@ -42,6 +42,11 @@ impl Costs {
         }
     }
 
+    /// A whole run of a subquery that reads an entry of an index and its row, with the reads ahead for it.
+    pub(super) fn indexed_run(&self) -> f64 {
+        self.run + 2.0 * (self.lookup + self.fetch)
+    }
+
     /// A scan that reads so many rows, and whose filter keeps so many.
     pub(super) fn scan(&self, read: f64, kept: f64) -> f64 {
         let serial = read.min(SERIAL_ROWS);

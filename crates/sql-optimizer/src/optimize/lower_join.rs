@@ -83,16 +83,30 @@ impl Lowering<'_, '_> {
             }
         }
         let placement = self.planner.join_placement([left, right], kind, on).filter(|_| pairing.is_hashed);
-        if let Some(cost) = placement.and_then(|it| self.planner.join_in_shards(inputs, it.shards, rows)) {
+        if let Some(cost) = placement.as_ref().and_then(|it| self.planner.join_in_shards(inputs, it.shards, rows)) {
             pairing.output.cost = pairing.output.cost.min(cost);
+        }
+        let (both, mut band) = ([(left, inputs[0]), (right, inputs[1])], None);
+        if pinned.is_none() && !is_cut && !residual.is_empty() && placement.is_none() {
+            let keys: Vec<[&Expr; 2]> = pairs.iter().map(|pair| [&pair.left, &pair.right]).collect();
+            band = self.band_join(both, kind, (&keys, &residual), rows);
+        }
+        if let Some(band) = band {
+            (pairing.output.cost, pairing.is_turned) = (band.cost, band.is_turned);
         }
         let by_lookups = if pinned.is_some() { None } else { self.cheapest_lookups(&sides, kind, on, rows) };
         let by_lookups = by_lookups.filter(|own| own.0 <= pairing.output.cost);
+        let least = by_lookups.as_ref().map_or(pairing.output.cost, |own| own.0);
+        if let Some(band) = band
+            && let Some(lowered) = self.join_by_band_scans(both, (kind, on), needed, band, least)?
+        {
+            return Ok(lowered);
+        }
         if kind == JoinKind::Semi
             && residual.is_empty()
             && allows(JoinMethod::FewWanted)
             && let Some((cost, wanted)) = self.few_wanted(&sides, &pairs, on, rows)
-            && (pinned.is_some() || cost < by_lookups.as_ref().map_or(pairing.output.cost, |own| own.0))
+            && (pinned.is_some() || cost < least)
         {
             self.planner.decisions.note_join(start, JoinMethod::FewWanted, false);
             return self.join((&wanted, left), JoinKind::Inner, on, needed, rows, false);
@@ -104,6 +118,7 @@ impl Lowering<'_, '_> {
             return self.lookup_join(outer, &lookup, kind, &below, rows);
         }
         if pairs.is_empty()
+            && band.is_none()
             && allows(JoinMethod::Range)
             && let Some(lowered) = self.range_join(left, right, kind, &residual, needed, pinned)?
         {
@@ -111,6 +126,7 @@ impl Lowering<'_, '_> {
         }
         let joining = (pairing.output.cost - inputs[0].cost - inputs[1].cost).max(0.0);
         if pinned.is_none()
+            && (band.is_none() || !pairs.is_empty())
             && (self.planner.settings.nestloop || !pairing.is_hashed)
             && let Some(lowered) =
                 self.join_by_rescans((left, right), kind, on, needed, !pairs.is_empty(), joining)?
@@ -426,7 +442,7 @@ impl Lowering<'_, '_> {
 
     /// Whether conditions give the first column of an index of `inner` a lower and an upper bound from columns of
     /// `outer`.
-    fn is_bounded(&self, outer: &Rel, inner: &Rel, on: &[Expr]) -> bool {
+    pub(super) fn is_bounded(&self, outer: &Rel, inner: &Rel, on: &[Expr]) -> bool {
         let Rel::Scan { table, cols, .. } = scan_and_filter(inner).0 else { return false };
         let has_rows =
             |rows: f64| self.planner.decisions.is_pinned() || self.planner.table_rows(table) >= rows;

@@ -16,6 +16,7 @@
 
 mod access;
 mod alternatives;
+mod band_joins;
 mod calls;
 mod cardinality;
 mod carried;

@@ -13,13 +13,15 @@ use super::lower_order::Request;
 use super::tree_scan::{is_tree_scan, scan_and_filter};
 use super::{Planner, filtered, join_order, rewrite};
 use crate::logical::{ApplyUse, ColId, Rel, expr_cols, is_leakproof, varies, volatile};
-use crate::plan::{JoinKind, Plan, PlanKind};
+use crate::plan::{JoinKind, KeyBound, KeyBounds, Plan, PlanKind};
 
 /// One run must cost at most this, and this part of the whole input: there may be far more outer rows than estimated.
 pub(super) const RUN_MAX: f64 = 1000.0;
 const RUN_PART_MAX: f64 = 0.1;
 /// A table with partitions or children is always scanned again for so few outer rows, if that narrows the scan.
 const FEW_ROWS: f64 = 200.0;
+/// A range whose ends both come from the outer row has this share of the rows that two independent bounds would leave.
+const BAND_SHARE: f64 = 0.045;
 
 /// The inner input of a join, for one outer row.
 pub(super) struct Rescan {
@@ -29,6 +31,8 @@ pub(super) struct Rescan {
     conds: Vec<Expr>,
     /// The cost of one run.
     pub(super) each: f64,
+    /// The outer row gives both ends of a range of an index.
+    pub(super) reads_band: bool,
     /// The cost of the input without the conditions of the join.
     whole: f64,
 }
@@ -107,10 +111,14 @@ impl Lowering<'_, '_> {
         join_order::reorder(self.planner, &mut narrowed);
         // A semi-join also reads all of these rows, if none matches.
         let all_rows = ApplyUse::Lateral { outer: kind == JoinKind::Left, on: None };
-        let mut rescan = Rescan { inner: narrowed, kind: all_rows, conds: Vec::new(), each: 0.0, whole };
+        let mut rescan = Rescan { inner: narrowed, kind: all_rows, conds: Vec::new(), each: 0.0, reads_band: false, whole };
         let trial =
             self.trial(&rescan.after(Rel::Values { cols: outer.cols(), rows: Vec::new() }), needed)?;
         let one_run = match trial.as_ref().map(|plan| &plan.kind) {
+            Some(PlanKind::Apply { inner, .. }) if is_band_scan(inner) => {
+                rescan.reads_band = true;
+                (inner.cost * BAND_SHARE).max(inner.cost.min(RUN_MAX * BAND_SHARE))
+            }
             Some(PlanKind::Apply { inner, .. }) => inner.cost,
             Some(_) => return Ok(None),
             None => 0.0,
@@ -127,7 +135,7 @@ impl Lowering<'_, '_> {
     }
 
     /// A plan that is only made for its cost. A pin needs none.
-    fn trial(&mut self, rel: &Rel, needed: &ColumnSet) -> Result<Option<Plan>> {
+    pub(super) fn trial(&mut self, rel: &Rel, needed: &ColumnSet) -> Result<Option<Plan>> {
         if self.planner.decisions.is_pinned() {
             return Ok(None);
         }
@@ -145,6 +153,17 @@ impl Lowering<'_, '_> {
         request: Request<'_>,
     ) -> Result<Subplan> {
         self.lower_for(&filtered(rescan.after(outer.clone()), rescan.conds.clone()), needed, request)
+    }
+}
+
+/// Whether a plan is a scan of a range whose ends both depend on an outer row.
+fn is_band_scan(plan: &Plan) -> bool {
+    let is_outer = |end: &KeyBound| end.value.any(&|part| matches!(part, Expr::Register(..)));
+    let is_band = |part: &KeyBounds| part.lower.iter().any(is_outer) && part.upper.iter().any(is_outer);
+    match &plan.kind {
+        PlanKind::Project { input, .. } => is_band_scan(input),
+        PlanKind::Scan(scan) => matches!(&scan.bounds[..], [part] if is_band(part)),
+        _ => false,
     }
 }
 
