@@ -19,7 +19,7 @@ use super::scan_choice::ScanChoice;
 use super::special_indexes::SpecialIndexes;
 use super::{Planner, early_subqueries, group_extremes, padding, subquery_bounds};
 use crate::effects::has_effect;
-use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, varies};
+use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, same_expr, varies};
 use crate::plan::{
     ApplyKind, Column, Cte, JoinKind, KeyBounds, LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Relation,
     Scan, SortKey,
@@ -290,7 +290,13 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 self.limit(input, limit.as_ref(), offset.as_ref(), with_ties.as_deref(), needed, rows)
             }
             Rel::Sort { input, keys } => {
-                Ok(Subplan { sorted: 0, ..self.sort(input, needed, Request { order: keys, ..unordered })? })
+                let is_same = |(a, b): (&SortKey, &SortKey)| {
+                    (a.desc, a.nulls_first) == (b.desc, b.nulls_first) && same_expr(&a.expr, &b.expr)
+                };
+                let serves = request.order.len() <= keys.len() && request.order.iter().zip(keys).all(is_same);
+                let served = if serves { request } else { Request::default() };
+                let sorted = self.sort(input, needed, Request { order: keys, ..served })?;
+                Ok(Subplan { sorted: served.order.len(), ..sorted })
             }
             Rel::Distinct { input } if !request.order.is_empty() => {
                 self.served_or_whole(rel, needed, request, |own| own.distinct_in_order(rel, input, request))

@@ -11,7 +11,7 @@ use sql_parser::stack::with_stack;
 
 use super::cardinality::parts;
 use super::decisions::Topic;
-use super::failures::{aggregate_can_fail, can_fail, tree_can_fail};
+use super::failures::{aggregate_can_fail, can_fail, subquery_can_fail, tree_can_fail};
 use super::or_conditions::factor;
 use super::pull_up::has_join;
 use super::rescan::{RUN_MAX, stored_rows};
@@ -19,7 +19,7 @@ use super::rewrite::Columns;
 use super::sargs::{implicit, narrow};
 use super::{Planner, filtered, gathered};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, varies, volatile};
-use crate::plan::JoinKind;
+use crate::plan::{JoinKind, SortKey};
 
 /// If one of `conds` is the subquery's result or its negation, and nothing else reads the result: gives the inner tree
 /// without correlation, the kind of join, and the join condition, and removes the condition from `conds`.
@@ -211,7 +211,7 @@ pub(super) fn grouped_join(
         return Err((input, inner));
     };
     let mut exprs: Vec<(ColId, Expr)> = input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
-    let mut joined = Rel::Join { left: Box::new(input), right: Box::new(groups), kind: JoinKind::Left, on };
+    let mut joined = left_join(input, groups, on);
     let value = match (result, when.cloned()) {
         (GroupResult::Value(value), None) => value,
         (GroupResult::Value(value), Some(when)) => {
@@ -225,6 +225,39 @@ pub(super) fn grouped_join(
     };
     exprs.push((out, value));
     Ok(Rel::Project { input: Box::new(joined), exprs })
+}
+
+/// The join that takes the place of a subquery. A hash join may change the order of the rows, so that is restored.
+fn left_join(input: Rel, groups: Rel, on: Vec<Expr>) -> Rel {
+    let keys = order_of(&input).map(<[SortKey]>::to_vec);
+    let joined = Rel::Join { left: Box::new(input), right: Box::new(groups), kind: JoinKind::Left, on };
+    match keys {
+        Some(keys) => Rel::Sort { input: Box::new(joined), keys },
+        None => joined,
+    }
+}
+
+/// The keys by which the input of a subquery is sorted. With ORDER BY and LIMIT, the subqueries of the select list run
+/// between the two, so the result depends on that order.
+pub(super) fn order_of(input: &Rel) -> Option<&[SortKey]> {
+    let mut below = input;
+    while let Rel::Apply { input, .. } | Rel::Project { input, .. } = below {
+        below = input;
+    }
+    let Rel::Sort { keys, .. } = below else { return None };
+    let own = input.cols();
+    let is_kept = |id: &ColId| own.contains(id) || !below.cols().contains(id);
+    keys.iter().all(|key| expr_cols(&key.expr).iter().all(is_kept)).then_some(keys.as_slice())
+}
+
+/// Whether it would show if the subqueries above such a sort ran for all its rows.
+fn needs_limit(planner: &Planner<'_>, input: &Rel) -> bool {
+    let (mut below, mut shows) = (input, false);
+    while let Rel::Apply { input, inner, kind } = below {
+        shows |= subquery_can_fail(inner, kind) || planner.acts(inner);
+        below = input;
+    }
+    shows
 }
 
 /// How the result of a subquery follows from the group that a row was joined with.
@@ -265,6 +298,9 @@ fn grouped(
     }
     if !inner.free_cols().iter().any(|id| outer.contains(*id)) {
         return None; // Runs once as it is.
+    }
+    if order_of(input).is_some() && needs_limit(planner, input) {
+        return None;
     }
     let (mut source, correlated) = decorrelated((**source).clone(), outer, false)?;
     let own = Columns::of(&source);
