@@ -61,7 +61,8 @@ impl<'p> BandSearch<'p> {
         right_rows: usize,
     ) -> Option<Box<BandSearch<'p>>> {
         // For NOT IN it matters whether a condition is false or NULL.
-        let condition = condition.filter(|_| right_rows >= ROWS_MIN.get() && kind != JoinKind::NullAwareAnti)?;
+        let condition =
+            condition.filter(|_| right_rows >= ROWS_MIN.get() && kind != JoinKind::NullAwareAnti)?;
         let band = Band::of(std::slice::from_ref(condition), &|column| column as usize >= left_width)?;
         Some(Box::new(BandSearch {
             band,
@@ -95,7 +96,9 @@ impl<'p> BandSearch<'p> {
         }
         // Another condition may be the guard of an end that fails.
         let end = |end: BandEnd<'_>| cx.guess(|cx| end.value.eval(left, &cx.eval()));
-        let (Some(lower), Some(upper)) = (end(self.band.lower), end(self.band.upper)) else { return Some(first) };
+        let (Some(lower), Some(upper)) = (end(self.band.lower), end(self.band.upper)) else {
+            return Some(first);
+        };
         if lower.is_null() || upper.is_null() {
             return None;
         }
@@ -110,7 +113,8 @@ impl<'p> BandSearch<'p> {
         let (offset, group) = (group.start, &self.sorted[group.clone()]);
         let eval = cx.eval();
         let position = |bound: Datum, inclusive: bool, end: End| {
-            let (bound, inclusive) = key_bound::bound(bound, inclusive, end, self.band.ty, &eval.settings().timezone);
+            let (bound, inclusive) =
+                key_bound::bound(bound, inclusive, end, self.band.ty, &eval.settings().timezone);
             group.partition_point(|row| match value(row).compare(&bound) {
                 Ordering::Equal => inclusive == (end == End::Upper),
                 order => order.is_lt(),

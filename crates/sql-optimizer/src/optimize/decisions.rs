@@ -60,9 +60,15 @@ pub(super) enum Topic {
     OneRow,
     /// The rows of a subquery below OR become an array, which bounds a scan.
     InAsArray,
+    /// A subquery with ORDER BY and LIMIT becomes a join.
+    FirstOfEach,
+    /// Scalar subqueries that aggregate the same rows are merged.
+    SiblingAggregates,
+    /// A LATERAL subquery with aggregates may become a join.
+    LateralAggregates,
 }
 
-const TOPICS: usize = Topic::InAsArray as usize + 1;
+const TOPICS: usize = Topic::LateralAggregates as usize + 1;
 
 /// For each topic, where its next decision is searched among those of the pin.
 pub(super) type Positions = [usize; TOPICS];

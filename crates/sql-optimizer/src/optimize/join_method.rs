@@ -21,6 +21,16 @@ pub(super) struct JoinChoice {
     pub(super) is_turned: bool,
 }
 
+/// What the caller knows about a join.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum JoinHint {
+    None,
+    /// An input has effects, and a LIMIT may end the join early.
+    Cut,
+    /// The costs are compared already: the right input goes into a hash table.
+    Hashed,
+}
+
 impl Decisions {
     /// `None` without a pin.
     pub(super) fn pinned_join(&self) -> Option<JoinChoice> {

@@ -506,7 +506,7 @@ fn keys_of(graph: &Graph, leaf: usize, estimate: &Estimate) -> Vec<Key> {
     graph.edges.iter().enumerate().filter(|(_, edge)| edge.leaves & bit(leaf) != 0).filter_map(key).collect()
 }
 
-fn may_be_indexed(table: &TableDescriptor, position: usize) -> bool {
+pub(super) fn may_be_indexed(table: &TableDescriptor, position: usize) -> bool {
     table.indexes.iter().flat_map(|index| &index.keys).any(|key| match key.what {
         IndexKeyKind::Column(id) => table.column_ordinal(id) == Some(position),
         IndexKeyKind::Expression(..) => true,

@@ -14,10 +14,14 @@ use sql_parser::stack::with_stack;
 
 use super::access::ScanRequest;
 use super::decisions::Topic;
+use super::join_method::JoinHint;
 use super::lower_order::{Request, keys_below, one};
+use super::rescan::{LARGE_TABLE_ROWS, stored_rows};
 use super::scan_choice::ScanChoice;
 use super::special_indexes::SpecialIndexes;
-use super::{Planner, early_subqueries, group_extremes, padding, subquery_bounds};
+use super::{
+    Planner, early_subqueries, first_of_each, group_extremes, lateral, padding, subquery, subquery_bounds,
+};
 use crate::effects::has_effect;
 use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, same_expr, varies};
 use crate::plan::{
@@ -353,12 +357,14 @@ impl<'p, 'a> Lowering<'p, 'a> {
                     true => own.join_in_order(rel, needed, request),
                     false => Ok(None),
                 })?;
-                served.map_or_else(|| self.join((left, right), *kind, on, needed, rows, true), Ok)
+                served.map_or_else(|| self.join((left, right), *kind, on, needed, rows, JoinHint::Cut), Ok)
             }
             Rel::Join { .. } if request.rows.is_some() => {
                 self.served_or_whole(rel, needed, request, |own| own.join_in_order(rel, needed, request))
             }
-            Rel::Join { left, right, kind, on } => self.join((left, right), *kind, on, needed, rows, false),
+            Rel::Join { left, right, kind, on } => {
+                self.join((left, right), *kind, on, needed, rows, JoinHint::None)
+            }
             Rel::Apply { input, inner, kind } => self.apply(input, inner, kind, needed, rows, request),
             Rel::Append { inputs, cols } => {
                 let kept: Vec<usize> = (0..cols.len()).filter(|i| needed.contains(&cols[*i])).collect();
@@ -567,6 +573,34 @@ impl<'p, 'a> Lowering<'p, 'a> {
         Ok(Subplan { sorted: path.sorted, ..found })
     }
 
+    /// Whether a correlated subquery has a form whose join is considered only now, when the number of its runs is known.
+    fn may_become_join(&self, input: &Rel, inner: &Rel, kind: &ApplyUse) -> bool {
+        let is_plain = !self.planner.writes && !self.planner.has_effects;
+        let has_form = match kind {
+            ApplyUse::Lateral { .. } => {
+                first_of_each::is_limited(inner) || lateral::aggregate_of(inner).is_some()
+            }
+            ApplyUse::Scalar(_) => first_of_each::is_limited(inner),
+            _ => false,
+        };
+        is_plain && has_form && subquery::order_of(input).is_none()
+    }
+
+    /// For how many rows of `input` a subquery will run. It is 0 if its tables are too small for that to matter.
+    fn runs_over(&mut self, input: &Rel, inner: &Rel, needed: &ColumnSet, asked: Request<'_>) -> Result<f64> {
+        if self.planner.decisions.is_pinned() || stored_rows(self.planner, inner) < LARGE_TABLE_ROWS {
+            return Ok(0.0);
+        }
+        if asked.rows.is_none() || asked.order.is_empty() || !self.may_try(input) {
+            return Ok(asked.made(self.planner.rows(input), asked.order.len()));
+        }
+        // A LIMIT spares runs only if the input can give its order.
+        let start = self.planner.decisions.mark();
+        let rows = self.lower_for(input, needed, asked)?.plan.rows;
+        self.planner.decisions.forget_since(start);
+        Ok(rows)
+    }
+
     fn apply(
         &mut self,
         input: &Rel,
@@ -579,7 +613,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let unused = kind.result().is_some_and(|out| !needed.contains(&out))
             && !varies(inner)
             && !kind.exprs().into_iter().any(has_effect);
-        if unused {
+        if unused || lateral::is_unused(inner, kind, needed) {
             return self.lower_for(input, needed, request);
         }
         let produced = input.cols();
@@ -592,7 +626,17 @@ impl<'p, 'a> Lowering<'p, 'a> {
             ApplyUse::Lateral { .. } => request.times(self.planner.rows(input) / rows),
             _ => request,
         };
-        let input = self.lower_for(input, &below, asked.within(input, self.planner))?;
+        let asked = asked.within(input, self.planner);
+        if !free.is_empty() && self.may_become_join(input, inner, kind) {
+            let runs = self.runs_over(input, inner, &below, asked)?;
+            if let Some(joined) = self.first_of_each((input, inner, kind), needed, rows, runs)? {
+                return Ok(joined);
+            }
+            if let Some(joined) = lateral::with_groups(self.planner, (input, inner, kind), runs) {
+                return self.lower_for(&joined, needed, request);
+            }
+        }
+        let input = self.lower_for(input, &below, asked)?;
         // After a single row, the inner rows are the result.
         let is_inner_order =
             matches!(kind, ApplyUse::Lateral { outer: false, on: None }) && input.plan.is_one_row();

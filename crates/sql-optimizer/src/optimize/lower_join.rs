@@ -8,7 +8,7 @@ use sql_eval::{Expr, key_bound};
 
 use super::decisions::Topic;
 use super::join_cost::{Input, Lookup, LookupCost, TableUse};
-use super::join_method::{JoinChoice, JoinMethod};
+use super::join_method::{JoinChoice, JoinHint, JoinMethod};
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::Request;
 use super::rescan::stored_rows;
@@ -46,8 +46,7 @@ struct Side<'r> {
 }
 
 impl Lowering<'_, '_> {
-    /// The cheapest operator for a join that gives so many rows. `is_cut`: an input has effects, and a LIMIT may end
-    /// the join early.
+    /// The cheapest operator for a join that gives so many rows.
     pub(super) fn join(
         &mut self,
         (left, right): (&Rel, &Rel),
@@ -55,8 +54,9 @@ impl Lowering<'_, '_> {
         on: &[Expr],
         needed: &ColumnSet,
         rows: f64,
-        is_cut: bool,
+        hint: JoinHint,
     ) -> Result<Subplan> {
+        let is_cut = hint == JoinHint::Cut;
         let mut conds = Vec::new();
         on.iter().for_each(|c| conjuncts(c.clone(), &mut conds));
         let (l, r) = (Columns::of(left), Columns::of(right));
@@ -75,6 +75,8 @@ impl Lowering<'_, '_> {
         let has_equality = !pairs.is_empty() && (kind != JoinKind::NullAwareAnti || residual.is_empty());
         let mut pairing = self.planner.pairing(kind, inputs, rows, has_equality);
         let (pinned, start) = (self.planner.decisions.pinned_join(), self.planner.decisions.mark());
+        let hashed = JoinChoice { method: JoinMethod::Hash, is_turned: false };
+        let pinned = pinned.or((hint == JoinHint::Hashed).then_some(hashed));
         let allows = |method: JoinMethod| pinned.is_none_or(|pinned| pinned.method == method);
         if let Some(pinned) = pinned {
             pairing.is_hashed = has_equality && pinned.method != JoinMethod::NestedLoop;
@@ -83,7 +85,9 @@ impl Lowering<'_, '_> {
             }
         }
         let placement = self.planner.join_placement([left, right], kind, on).filter(|_| pairing.is_hashed);
-        if let Some(cost) = placement.as_ref().and_then(|it| self.planner.join_in_shards(inputs, it.shards, rows)) {
+        if let Some(cost) =
+            placement.as_ref().and_then(|it| self.planner.join_in_shards(inputs, it.shards, rows))
+        {
             pairing.output.cost = pairing.output.cost.min(cost);
         }
         let (both, mut band) = ([(left, inputs[0]), (right, inputs[1])], None);
@@ -109,7 +113,7 @@ impl Lowering<'_, '_> {
             && (pinned.is_some() || cost < least)
         {
             self.planner.decisions.note_join(start, JoinMethod::FewWanted, false);
-            return self.join((&wanted, left), JoinKind::Inner, on, needed, rows, false);
+            return self.join((&wanted, left), JoinKind::Inner, on, needed, rows, JoinHint::None);
         }
         if let Some((_, outer, lookup)) = by_lookups {
             self.planner.decisions.note_join(start, JoinMethod::Lookup, !std::ptr::eq(outer, left));

@@ -20,6 +20,8 @@ pub(super) const RUN_MAX: f64 = 1000.0;
 const RUN_PART_MAX: f64 = 0.1;
 /// A table with partitions or children is always scanned again for so few outer rows, if that narrows the scan.
 const FEW_ROWS: f64 = 200.0;
+/// The subqueries of a smaller table cost too little for the rules that read all its rows at once.
+pub(super) const LARGE_TABLE_ROWS: f64 = 5000.0;
 /// A range whose ends both come from the outer row has this share of the rows that two independent bounds would leave.
 const BAND_SHARE: f64 = 0.045;
 
@@ -111,7 +113,14 @@ impl Lowering<'_, '_> {
         join_order::reorder(self.planner, &mut narrowed);
         // A semi-join also reads all of these rows, if none matches.
         let all_rows = ApplyUse::Lateral { outer: kind == JoinKind::Left, on: None };
-        let mut rescan = Rescan { inner: narrowed, kind: all_rows, conds: Vec::new(), each: 0.0, reads_band: false, whole };
+        let mut rescan = Rescan {
+            inner: narrowed,
+            kind: all_rows,
+            conds: Vec::new(),
+            each: 0.0,
+            reads_band: false,
+            whole,
+        };
         let trial =
             self.trial(&rescan.after(Rel::Values { cols: outer.cols(), rows: Vec::new() }), needed)?;
         let one_run = match trial.as_ref().map(|plan| &plan.kind) {

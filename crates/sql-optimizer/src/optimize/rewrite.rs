@@ -16,7 +16,7 @@ use super::or_conditions::{factor, own_branches};
 use super::rescan::risky_columns;
 use super::{
     Planner, early_subqueries, equalities, filtered, hashed_exists, join_graph, join_order, lateral, nodes,
-    outer_joins, postpone, pull_up, stays_small, subquery, subquery_bounds,
+    outer_joins, postpone, pull_up, sibling_aggregates, stays_small, subquery, subquery_bounds,
 };
 use crate::logical::{ApplyUse, ColId, LazyUse, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
@@ -275,6 +275,21 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
                     early_subqueries::below_join(planner, &input, &inner, out, [&up, &down]) =>
         {
             push(planner, joined, [down, up].concat())
+        }
+        ApplyUse::Scalar(out)
+            if let Some((input, inner)) =
+                sibling_aggregates::merged(planner, &input, (&inner, out), [&down, &up]) =>
+        {
+            let conds = [down, up].concat();
+            let joined = match &inner {
+                Rel::Project { input: aggregate, exprs } => {
+                    subquery::grouped_results(planner, &input, aggregate, (exprs, &[]), &conds)
+                }
+                _ => None,
+            };
+            let kind = ApplyUse::Lateral { outer: true, on: None };
+            let per_row = || Rel::Apply { input: Box::new(input), inner: Box::new(inner), kind };
+            push(planner, joined.unwrap_or_else(per_row), conds)
         }
         ApplyUse::Scalar(out) => match subquery::grouped_join(planner, input, inner, (out, None), &down) {
             Ok(joined) => {

@@ -260,6 +260,34 @@ fn needs_limit(planner: &Planner<'_>, input: &Rel) -> bool {
     shows
 }
 
+/// The same for a subquery with several results. `exprs` are these, over the `aggregate`, and the rows stay for which
+/// `having` holds.
+pub(super) fn grouped_results(
+    planner: &mut Planner<'_>,
+    input: &Rel,
+    aggregate: &Rel,
+    (exprs, having): (&[(ColId, Expr)], &[Expr]),
+    conds: &[Expr],
+) -> Option<Rel> {
+    let (mut groups, on, GroupResult::Value(_)) = grouped(planner, input, aggregate, false, conds)? else {
+        return None;
+    };
+    let Rel::Aggregate { aggs, .. } = &mut groups else { return None };
+    // A result may have the id of its aggregate, and differs from that for an empty group.
+    let mut renamed: Vec<(ColId, Expr)> = Vec::new();
+    for (id, _) in aggs.iter_mut() {
+        let copy = planner.copy_col(*id);
+        renamed.push((std::mem::replace(id, copy), planner.col(copy)));
+    }
+    let new_column = |read: ColId| renamed.iter().find(|(id, _)| *id == read).map(|(_, copy)| copy.clone());
+    let aggs = aggs.clone();
+    let over_groups = |expr: &Expr| with_zero_counts(expr.replace_columns(&new_column), &aggs);
+    let mut output: Vec<(ColId, Expr)> = input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
+    output.extend(exprs.iter().map(|(id, expr)| (*id, over_groups(expr))));
+    let kept = filtered(left_join(input.clone(), groups, on), having.iter().map(over_groups).collect());
+    Some(Rel::Project { input: Box::new(kept), exprs: output })
+}
+
 /// How the result of a subquery follows from the group that a row was joined with.
 enum GroupResult {
     Value(Expr),
