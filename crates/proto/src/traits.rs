@@ -162,6 +162,11 @@ pub trait RangeSender: Send + Sync + 'static {
         Err(WouldWait)
     }
 
+    /// Whether the follower on this node is likely to serve this key under a replica lease from its own region.
+    fn holds_lease(&self, _group: GroupId, _key: &Key) -> bool {
+        false
+    }
+
     /// The leader of this node's replica, and how far that replica has applied the log. `None` unless it follows a
     /// leader that gives marks, and needs one for this read.
     fn mark_source(&self, _group: GroupId, _read: &ReadOptions) -> Option<(NodeId, u64)> {

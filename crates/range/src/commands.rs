@@ -231,7 +231,7 @@ impl Recall<'_> {
         let Some(announcement) = self.announcement.clone() else { return applied };
         Some(Box::new(move || {
             applied.into_iter().for_each(|applied| applied());
-            drop(announcement);
+            announcement.note_applied();
         }))
     }
 }
@@ -272,7 +272,7 @@ impl Core {
             self.chain.check()?;
             let mut passes = false;
             if let Some(wanted) = command.wanted_locks() {
-                // Readers in other regions must not wait while this command waits for a lock.
+                // Followers must serve its keys while this command waits for a lock.
                 recall.announcement.take_if(|_| {
                     self.locks.blocker(wanted.txn.id, wanted.keys.iter().copied()).is_some()
                         && !matches!(self.was_sent_before(&wanted), Ok(true))
@@ -447,6 +447,7 @@ impl Core {
                 self.changed_keys.note(&effect.writes);
                 if !command.is_upkeep() {
                     self.watches.note(command.writer(), registered.command().footprint());
+                    self.count_write(registered.command().footprint());
                 }
                 // Either way the latches outlive `enqueue`: the next command that gets them must see this effect.
                 let (hold, _latches) = if command.exclusive_until_applied() {

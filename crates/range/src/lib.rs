@@ -57,7 +57,9 @@ pub use lease_handoff::{HandoffState, HandoffStates};
 pub use leaseholder::{Leaseholder, Parts};
 pub use local::{LocalKv, ManualClock};
 pub use proposer::{Done, Effect, Fate, Proposer};
-pub use replica_leases::{LeaseHolding, NotedRead, ReadState, read_leased};
+pub use replica_leases::{
+    DueGroups, GrantSchedule, LeaseHolding, LeasedRead, NEAR_LEASE, NotedRead, ReadState, read_leased,
+};
 pub use roster::Roster;
 pub use settings::{Coordinators, Owner, Settings};
 pub use state::{decode_threshold, encode_threshold, frozen_for, is_mergeable, put_split};

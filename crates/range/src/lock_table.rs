@@ -418,6 +418,17 @@ impl LockTable {
         }
     }
 
+    /// Those of these keys for whose locks transactions wait.
+    pub(crate) fn with_waiters<'a>(&self, keys: &'a [Key]) -> Vec<&'a Key> {
+        if self.keys.load(Ordering::Acquire) == 0 {
+            return Vec::new();
+        }
+        let inner = self.inner.lock();
+        keys.iter()
+            .filter(|key| inner.queues.get(*key).is_some_and(|queue| !queue.waiters.is_empty()))
+            .collect()
+    }
+
     /// These keys now belong to another range. Returns their locks, and sends their waiters there with the
     /// error `changed`.
     pub(crate) fn split_off(

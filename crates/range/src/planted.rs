@@ -83,6 +83,24 @@ base::planted_bugs! {
     ReplicaLeaseNeverEnds,
     /// MR8: a leadership transfer does not take back the replica leases.
     TransferKeepsReplicaLeases,
+    /// FR1: the lease of a near holder is renewed although it does not answer.
+    SilentHolderRenewed,
+    /// FR1: a writer takes a lease for ended as soon as its own clock has passed the end.
+    LeaseEndsWithoutOffset,
+    /// FR2: the writes of an index are not announced any more as soon as the grants leave it out.
+    IndexLeavesUnannounced,
+    /// FR3: a holder takes a grant that arrives late for the newest one.
+    LateGrantUnlists,
+    /// FR3: a holder unlists a write before it has applied the log of the grant without it.
+    UnlistedBeforeApplied,
+    /// FR6: a holder serves reads that lock or queue.
+    HolderServesLocks,
+    /// FR7: an index is leased while commands that were not announced are in flight.
+    IndexLeasedOverWrites,
+    /// FR7: a holder uses the spans and the end of a grant before it has applied its log.
+    SpansCountBeforeApplied,
+    /// FR8: the leaseholder forgets the reads of a holder that has returned its lease.
+    ReturnForgetsReads,
     /// FR4: a replica keeps its descriptor and its GC threshold in memory after the log has changed them.
     AppliedStateOutlivesChange,
     /// FR5: a mark neither bumps the timestamp cache nor waits for commands in flight.

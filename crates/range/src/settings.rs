@@ -10,7 +10,7 @@ use base::version::{ClusterVersion, Version};
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 
-use crate::{Exports, Roster, ScanHelpers, SweepOffers};
+use crate::{Exports, GrantSchedule, Roster, ScanHelpers, SweepOffers};
 
 /// What the coordinator of a transaction says about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,8 +118,8 @@ pub struct Settings {
     /// The duration of a read lease. A writer of the key waits for so long if the holder does not answer. Zero: no read
     /// leases are granted.
     pub read_lease: Duration,
-    /// Notified when a range has grants of replica leases that should be sent at once.
-    pub grants_due: Arc<tokio::sync::Notify>,
+    /// When the ranges of the node grant replica leases.
+    pub grants: Arc<GrantSchedule>,
     /// The cluster version, as this node knows it.
     pub version: ClusterVersion,
 }
@@ -180,7 +180,7 @@ impl Default for Settings {
             admission: Admission::default(),
             coordinators: Arc::new(SingleNode),
             read_lease: Duration::ZERO,
-            grants_due: Arc::default(),
+            grants: Arc::default(),
             version: ClusterVersion::new(Version::NEWEST),
         }
     }

@@ -3,20 +3,18 @@
 
 use std::sync::Arc;
 
-use base::{GroupId, NodeId, Span, Timestamp};
+use base::{GroupId, Timestamp};
 use hybrid_clock::Clock;
-use proto::replica_leases::{LeaseAnswer, LeaseGrant};
 use proto::wire::replication::HeldLock;
 use proto::{
     BoxFuture, KvError, LocalRead, Merge, RangeDescriptor, Request, Response, RowLockStatus, WouldWait,
 };
 use range::{
-    AppliedState, GarbageStatus, HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Roster, Settings,
-    WaitGraph,
+    AppliedState, GarbageStatus, GrantSchedule, HandoffState, HandoffStates, Leaseholder, Parts, Proposer,
+    Roster, Settings, WaitGraph,
 };
 use storage::Engine;
 use storage::mvcc::Decided;
-use tokio::sync::Notify;
 
 /// Evaluates requests in one incarnation of one range.
 pub trait Evaluator: Send + Sync + 'static {
@@ -69,18 +67,10 @@ pub trait Evaluator: Send + Sync + 'static {
         Box::pin(async {})
     }
 
-    /// See [`Leaseholder::grant_replica_leases`].
-    fn grant_replica_leases(
-        &self,
-        _spans: &[Span],
-        _followers: &[NodeId],
-        _until: Timestamp,
-    ) -> Vec<(NodeId, LeaseGrant)> {
-        Vec::new()
+    /// What grants replica leases, if anything does.
+    fn leaseholder(&self) -> Option<&Leaseholder> {
+        None
     }
-
-    /// See [`Leaseholder::note_lease_answer`].
-    fn note_lease_answer(&self, _from: NodeId, _answer: &LeaseAnswer) {}
 
     /// Accepts no more writes at or below `ts`. Returns once the accepted ones are applied.
     fn close_timestamp(&self, _ts: Timestamp) -> BoxFuture<'_, Result<(), KvError>> {
@@ -143,8 +133,8 @@ pub trait Evaluators: Send + Sync + 'static {
         Box::pin(async { None })
     }
 
-    /// See [`Settings::grants_due`].
-    fn grants_due(&self) -> Arc<Notify> {
+    /// See [`Settings::grants`].
+    fn grant_schedule(&self) -> Arc<GrantSchedule> {
         Arc::default()
     }
 
@@ -228,8 +218,8 @@ impl Evaluators for Ranges {
         Box::pin(range::read_leased(state, &self.settings, &self.decided, request))
     }
 
-    fn grants_due(&self) -> Arc<Notify> {
-        self.settings.grants_due.clone()
+    fn grant_schedule(&self) -> Arc<GrantSchedule> {
+        self.settings.grants.clone()
     }
 
     fn exports_lack_memory(&self) -> bool {
@@ -298,17 +288,8 @@ impl Evaluator for Leaseholder {
         Box::pin(Leaseholder::take_back_leases(self))
     }
 
-    fn grant_replica_leases(
-        &self,
-        spans: &[Span],
-        followers: &[NodeId],
-        until: Timestamp,
-    ) -> Vec<(NodeId, LeaseGrant)> {
-        Leaseholder::grant_replica_leases(self, spans, followers, until)
-    }
-
-    fn note_lease_answer(&self, from: NodeId, answer: &LeaseAnswer) {
-        Leaseholder::note_lease_answer(self, from, answer);
+    fn leaseholder(&self) -> Option<&Leaseholder> {
+        Some(self)
     }
 
     fn close_timestamp(&self, ts: Timestamp) -> BoxFuture<'_, Result<(), KvError>> {

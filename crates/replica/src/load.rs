@@ -281,6 +281,11 @@ impl LoadRecorder {
         Ok(answer)
     }
 
+    /// A follower has reported reads under its replica lease. They cost nothing here, but the group is not idle.
+    pub fn count_report(&self) {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+    }
+
     fn count(&self, kind: Kind, shared: &Shared) {
         if kind.is_commit() {
             self.requests.fetch_add(1, Ordering::Relaxed);

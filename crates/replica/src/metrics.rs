@@ -45,7 +45,7 @@ impl Metrics {
             )
         };
         let leased = |result| {
-            let help = "Reads of global tables and of the catalog at followers with a replica lease.";
+            let help = "Reads of the present at followers with a replica lease.";
             registry.counter("range_leased_reads_total", &[("result", result)], help)
         };
         let marked = |result| {

@@ -538,6 +538,9 @@ impl Replica {
             Some(incarnation) if !was_quiescent => incarnation,
             _ => Box::pin(self.get_ready(is_served_early, was_quiescent)).await?,
         };
+        if gateway != self.shared.node && !is_quiet {
+            self.count_near_read(&incarnation, gateway, &request);
+        }
         let evaluating = self.load.evaluate(&*incarnation.evaluator, request, gateway, &self.shared);
         self.while_quorum(is_read, evaluating).await
     }

@@ -190,6 +190,7 @@ struct Inner {
     writer: Arc<LogWriter>,
     disk_admission: DiskAdmission,
     disks: quorums::KnownDisks,
+    held_leases: replica_leases::HeldLeases,
     replicas: RwLock<HashMap<GroupId, Arc<Replica>>>,
     /// The same replicas by key.
     index: RwLock<DescriptorIndex>,
@@ -362,6 +363,7 @@ impl Store {
             writer,
             disk_admission,
             disks: quorums::KnownDisks::default(),
+            held_leases: replica_leases::HeldLeases::default(),
             replicas,
             index: RwLock::default(),
             tasks,
@@ -591,7 +593,7 @@ impl Store {
         if let Some(answer) = replica.read_closed(&request).await {
             return answer;
         }
-        if replica.may_hold_lease(&request)
+        if replica.may_hold_lease(gateway, &request)
             && let Some(answer) = Box::pin(self.read_leased(&replica, &request)).await
         {
             return answer;

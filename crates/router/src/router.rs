@@ -498,15 +498,15 @@ impl Router {
         if !any_replica && let Some(why) = self.is_given_up(range).await {
             return Err(KvError::Unavailable { range: range.id, why });
         }
-        if self.has_regions() {
-            if any_replica {
+        if any_replica {
+            if self.has_regions() {
                 // The search below begins there. If there is none, this looks for one.
                 self.near_replica(range);
-            } else if request.suits_replica_lease()
-                && let Some(answer) = Box::pin(self.ask_near_holder(range, request)).await
-            {
-                return answer;
             }
+        } else if let Some(holder) = request.passive_key().and_then(|key| self.holder_of(range, key))
+            && let Some(answer) = Box::pin(self.ask_holder(holder, range, request)).await
+        {
+            return answer;
         }
         if request.read_options().is_some_and(|read| self.wants_mark(range, read))
             && let Some(answer) = Box::pin(self.read_marked(range, request)).await

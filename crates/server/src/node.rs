@@ -245,6 +245,7 @@ impl Node {
         // Commits whose clients have disconnected, and the resolution of intents. If that takes too long, recovery does
         // it later.
         let _ = tokio::time::timeout(END_TIMEOUT, self.coordinator.settled()).await;
+        self.store.return_leases().await;
         // The second time for leaderships that were on their way here.
         if self.transfer_leaderships().await {
             self.transfer_leaderships().await;

@@ -34,6 +34,8 @@ use crate::placement::successor::next_leader;
 
 /// Time is counted in looks. So a process that was paused does not take the pause for a stall of its disk.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// A node returns its replica leases long before it withdraws, so that no write waits for them.
+const RETURN_LEASES_AFTER: Duration = Duration::from_secs(2);
 /// How long a full node waits for its transfers before it withdraws all the same.
 const TRANSFERS_WITHIN: Duration = Duration::from_secs(2);
 
@@ -83,6 +85,7 @@ impl Watchdog {
             let signs = Signs { stalled_for, is_full, is_rebuilding: !self.store.quarantined().is_empty() };
             let others = self.others();
             self.store.set_disks(others.disks(signs.is_full));
+            self.store.set_bad_disk(is_full || stalled_for >= RETURN_LEASES_AFTER);
             let verdict = judge.look(LOOK_EVERY, signs, &others);
             if verdict.sheds_ranges {
                 self.shed_ranges(&others).await;

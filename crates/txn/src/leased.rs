@@ -117,6 +117,13 @@ impl LeasedKey {
         Some(value)
     }
 
+    /// Requests a lease in the background if there is none, or if it ends soon.
+    pub fn keep_leased(self: &Arc<Self>) {
+        if self.coordinator.clock.now().is_ok_and(|now| self.value_at(now).is_none()) {
+            self.renew();
+        }
+    }
+
     /// Requests the next lease in the background, unless another thread has just done so.
     #[cold]
     fn renew(self: &Arc<Self>) {

@@ -13,6 +13,7 @@ mod marks;
 mod observed_ts;
 mod planted_bugs;
 mod pushdown;
+mod replica_leases;
 mod serializable;
 mod split;
 mod try_read;

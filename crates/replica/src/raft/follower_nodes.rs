@@ -9,7 +9,7 @@
 //!   range 3: entries 9 ─────────┘
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -52,6 +52,8 @@ struct Notices {
     accompanied: Option<Instant>,
     /// A task sends the notices that become due.
     has_timer: bool,
+    /// The next notice of each of these groups is sent at once.
+    hurried: BTreeSet<GroupId>,
 }
 
 struct Notice {
@@ -87,6 +89,20 @@ impl FollowerNodes {
         };
         self.0.lock().entry(node).or_insert_with(create).clone()
     }
+
+    /// Sends a node the notices of these groups at once. A group that has none may be about to defer one.
+    pub(crate) fn hurry(&self, node: NodeId, mut groups: BTreeSet<GroupId>) {
+        let Some(follower) = self.0.lock().get(&node).cloned() else { return };
+        let (mut notices, mut ready) = (follower.notices.lock(), Vec::new());
+        groups.retain(|group| {
+            let Some(notice) = notices.waiting.remove(group) else { return true };
+            ready.push((*group, notice.message()));
+            false
+        });
+        notices.hurried = groups;
+        drop(notices);
+        follower.send(ready);
+    }
 }
 
 impl FollowerNode {
@@ -114,6 +130,10 @@ impl FollowerNode {
         let earliest = now + DEFER_FOR.get();
         let due = if is_urgent { earliest } else { earliest.max(now + NOTICE_WAIT_MAX.get()) };
         let mut notice = Notice { request, quiescent, earliest, due };
+        if notices.hurried.remove(&group) {
+            drop(notices);
+            return self.send(vec![(group, notice.message())]);
+        }
         if let Some(replaced) = notices.waiting.get(&group) {
             notice.earliest = replaced.earliest;
             notice.due = due.min(replaced.due);
@@ -168,6 +188,12 @@ impl FollowerNode {
     }
 }
 
+impl Notice {
+    fn message(&self) -> Message {
+        Message(Request::Append(self.request.clone(), self.quiescent.load(Ordering::Relaxed)))
+    }
+}
+
 impl Notices {
     fn first_due(&self) -> Option<Instant> {
         self.waiting.values().map(|notice| notice.due).min()
@@ -179,8 +205,7 @@ impl Notices {
         self.waiting.retain(|range, notice| {
             let is_ready = notice.earliest <= now;
             if is_ready {
-                let quiescent = notice.quiescent.load(Ordering::Relaxed);
-                ready.push((*range, Message(Request::Append(notice.request.clone(), quiescent))));
+                ready.push((*range, notice.message()));
             }
             !is_ready
         });
@@ -249,6 +274,23 @@ mod tests {
         defer(6, true);
         sleep(DEFER_FOR.get() * 2).await;
         assert_eq!(sent(), [[6]]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_hurried_notice_is_sent_at_once_even_if_it_comes_a_moment_later() {
+        let (told, nodes) = (Arc::new(Told::default()), FollowerNodes::default());
+        let transport: Arc<dyn Transport> = told.clone();
+        let node = nodes.get(NodeId(2), &transport, &crate::testing::env(Blocking::Inline));
+        let defer = |range: u64| {
+            let vote = RaftVote::new_committed(3, 1);
+            let request =
+                AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+            node.defer(GroupId(range), request, Arc::default(), false);
+        };
+        [1, 3].into_iter().for_each(defer);
+        nodes.hurry(NodeId(2), [GroupId(1), GroupId(2)].into());
+        [1, 2, 2].into_iter().for_each(defer);
+        assert_eq!(*told.0.lock(), [[1], [2]]);
     }
 
     #[tokio::test]

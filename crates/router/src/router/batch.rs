@@ -10,7 +10,6 @@ use base::read_sources::ReadSources;
 use base::{GroupId, Key, NodeId, Span};
 use bytes::Bytes;
 use futures::future::join_all;
-use proto::replica_leases::is_global;
 use proto::{
     BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, KvError, RangeDescriptor, Request,
     Response, ScanRows,
@@ -34,7 +33,7 @@ struct Part {
     range: RangeDescriptor,
     /// The node to ask, if a replica has named it.
     hint: Option<NodeId>,
-    /// The follower to ask first, if its keys are global.
+    /// The follower to ask first, if it is likely to have a replica lease on the keys.
     holder: Option<NodeId>,
     /// Positions among the keys of the batch.
     keys: Vec<usize>,
@@ -66,6 +65,12 @@ impl Router {
         let mut parts = Vec::new();
         if let Err(error) = self.divide(&batch, &mut parts, &mut answers.pieces).await {
             tracing::debug!(%error, "a batch is sent in part, since a range was not found");
+        }
+        for part in &mut parts {
+            let key = part.keys.first().map(|position| &batch.keys[*position]);
+            let first =
+                key.or_else(|| part.pieces.first().map(|position| &answers.pieces[*position].span.start));
+            part.holder = first.and_then(|first| self.holder_of(&part.range, first));
         }
         let ranges = parts.len() as u64;
         if batch.read.usable_marks().is_some() {
@@ -172,8 +177,7 @@ impl Router {
             return Ok(known);
         }
         let range = self.find(seek, false).await?;
-        let holder = if is_global(seek.key()) { self.near_holder(&range) } else { None };
-        parts.push(Part { range, hint: None, holder, keys: Vec::new(), pieces: Vec::new() });
+        parts.push(Part { range, hint: None, holder: None, keys: Vec::new(), pieces: Vec::new() });
         Ok(Some(parts.len() - 1))
     }
 

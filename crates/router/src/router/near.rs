@@ -1,9 +1,10 @@
-//! Reads at the replicas in this node's region, and what the router knows of a region that is cut off.
+//! Reads at the replicas on this node and in its region, and what the router knows of a region that is cut off.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::{Key, NodeId, Span, Timestamp};
+use proto::replica_leases::is_global;
 use proto::{KvError, RangeDescriptor, Request};
 use tokio::time::Instant;
 
@@ -25,9 +26,21 @@ impl Router {
         if !self.has_regions() || is_led_here() { None } else { self.near_replica(range) }
     }
 
+    /// The follower that is likely to serve a read of this key under a replica lease.
+    pub(super) fn holder_of(&self, range: &RangeDescriptor, key: &Key) -> Option<NodeId> {
+        if self.0.sender.holds_lease(range.id, key) {
+            return Some(self.0.here);
+        }
+        if is_global(key) { self.near_holder(range) } else { None }
+    }
+
     /// Sends a read to a follower with a replica lease. `None`: it must go to the leaseholder.
-    pub(super) async fn ask_near_holder(&self, range: &RangeDescriptor, request: &Request) -> Option<Answer> {
-        let node = self.near_holder(range)?;
+    pub(super) async fn ask_holder(
+        &self,
+        node: NodeId,
+        range: &RangeDescriptor,
+        request: &Request,
+    ) -> Option<Answer> {
         self.note_destination(node);
         match self.0.sender.send_to(node, range.id, request.clone()).await {
             Err(KvError::NotLeader { hint, .. }) => self.0.cache.set_leaseholder(range.id, hint),

@@ -505,6 +505,7 @@ impl Start {
             coordinators: txns.clone(),
             roster: txns.roster.clone(),
             read_lease: READ_LEASE,
+            grants: Arc::new(range::GrantSchedule::new(&self.metrics)),
             version: peers.network().version().clone(),
             scanned_keys: self.metrics.counter(
                 "scan_keys_total",
@@ -974,6 +975,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let granting =
             crate::peers::replica_leases::run(self.env.clone(), store.clone(), peers.clone(), node.clone());
         self.spawn_until_stop("replica-leases", granting);
+        let granting = crate::peers::replica_leases::run_near(self.env.clone(), store.clone(), peers.clone());
+        self.spawn_until_stop("near-leases", granting);
         self.spawn_until_stop("secret for handles", node.clone().await_handle_secret());
         let (saving, stopping) = (node.clone(), stop.clone());
         self.spawn("counters", async move {

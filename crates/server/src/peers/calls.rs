@@ -11,7 +11,7 @@ use bytes::Bytes;
 use placement_planner::Locality;
 use placement_planner::plan::Move;
 use placement_planner::ties::Ties;
-use proto::replica_leases::{LeaseAnswer, LeaseGrants};
+use proto::replica_leases::{LeaseAnswer, LeaseGrants, NearAnswer, NearGrants};
 use proto::{
     BatchResponse, ForwardOutcome, Guard, KvError, Merge, RangeEvent, RangeLoad, RangeStatus, Request,
     Response, RosterPage, SessionSignal, SessionStatus, TxnRef,
@@ -238,6 +238,9 @@ calls! {
     /// `None` if the node cannot sweep now.
     Vacuum vacuum(spans: Vec<Span>) -> Option<Vec<Span>> [since Version::RELEASE_0_6], Purpose::Job
         => node.sweeper.vacuum(spans).await;
+    /// [`Call::ReplicaLeases`] for a node in the region of the sender.
+    NearLeases near_leases(grants: NearGrants) -> Vec<(GroupId, NearAnswer)> [since Version::RELEASE_0_6], Purpose::ReplicaLease
+        => super::replica_leases::answer_near(node, grants);
 }
 
 impl Call {

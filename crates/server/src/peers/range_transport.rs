@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use base::version::Version;
-use base::{GroupId, NodeId, Span, Timestamp, trace};
+use base::{GroupId, Key, NodeId, Span, Timestamp, trace};
 use proto::{
     BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, LocalRead, Mark, RangeSender,
     ReadOptions, Request, Response, WouldWait,
@@ -118,6 +118,10 @@ impl RangeSender for RangeTransport {
         Box::pin(
             async move { trace::scope(span.context(), self.store.read_marked(group, request, mark)).await },
         )
+    }
+
+    fn holds_lease(&self, group: GroupId, key: &Key) -> bool {
+        self.store.holds_lease(group, key)
     }
 
     fn send_batches(

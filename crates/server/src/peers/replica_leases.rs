@@ -1,4 +1,5 @@
-//! Sends the grants of replica leases for the catalog and the global tables, in one call to each node.
+//! Sends the grants of replica leases, in one call to each node: those for the catalog and the global tables to other
+//! regions, and those for the indexes that are mostly read to near followers.
 //! docs/internals/replica-leases.md has the protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,11 +9,12 @@ use std::time::Duration;
 use base::env::Env;
 use base::{GroupId, NodeId, Span};
 use catalog::{Descriptor, Snapshot, keys};
-use proto::replica_leases::LeaseGrants;
+use proto::replica_leases::{LeaseGrants, NearAnswer, NearGrants};
 use replica::Store;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Peers;
+use super::call_service::Handlers;
 use super::calls::Call;
 
 /// How often this node looks which ranges with global keys it leads.
@@ -24,7 +26,35 @@ const PAUSE_MIN: Duration = Duration::from_millis(2);
 /// A later answer is of no use, because the lease has ended.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
-/// Runs as long as the node does, unless the node has no region.
+/// Sends the near grants, as long as the node runs. It sleeps while no follower reads.
+pub async fn run_near(env: Env, store: Store, peers: Peers) {
+    let schedule = store.grant_schedule();
+    loop {
+        let due = schedule.next_near().await;
+        for (node, grants) in store.grant_near_leases(&due) {
+            if !due.renewing.is_empty() {
+                store.hurry_commit_notices(node, grants.iter().map(|(group, _)| *group));
+            }
+            env.spawn("near-leases", send_near(store.clone(), peers.clone(), node, grants));
+        }
+        // Writes that are announced meanwhile share the next call.
+        tokio::task::yield_now().await;
+    }
+}
+
+/// Answers [`Call::NearLeases`].
+pub(super) fn answer_near(node: &Handlers, grants: NearGrants) -> Vec<(GroupId, NearAnswer)> {
+    let answers = node.store().accept_near_leases(grants);
+    // After a pause, the next statement would otherwise wait for the catalog's leaseholder.
+    if node.store().holds_any_lease()
+        && let Ok(sql) = node.sql()
+    {
+        sql.catalog.version.keep_leased();
+    }
+    answers
+}
+
+/// Sends the far grants, as long as the node runs. It ends at once if the node has no region.
 pub async fn run(env: Env, store: Store, peers: Peers, sql: Arc<exec::Node>) {
     if env.topology().region().is_none() {
         return;
@@ -32,7 +62,7 @@ pub async fn run(env: Env, store: Store, peers: Peers, sql: Arc<exec::Node>) {
     while !env.topology().has_far_nodes() {
         sleep(LIST_EVERY).await;
     }
-    let (due, mut spans, mut version) = (store.grants_due(), BTreeSet::new(), None);
+    let (schedule, mut spans, mut version) = (store.grant_schedule(), BTreeSet::new(), None);
     loop {
         let catalog = sql.catalog.latest();
         if version.replace(catalog.shared_version) != Some(catalog.shared_version) {
@@ -44,10 +74,11 @@ pub async fn run(env: Env, store: Store, peers: Peers, sql: Arc<exec::Node>) {
         }
         while listed_at.elapsed() < LIST_EVERY {
             for (node, grants) in collect_grants(&store, &led) {
+                store.hurry_commit_notices(node, grants.iter().map(|(group, _)| *group));
                 env.spawn("replica-leases", send(store.clone(), peers.clone(), node, grants));
             }
             sleep(PAUSE_MIN).await;
-            let _is_idle = timeout(RENEW_EVERY, due.notified()).await;
+            let _is_idle = timeout(RENEW_EVERY, schedule.far_due.notified()).await;
         }
     }
 }
@@ -95,5 +126,14 @@ async fn send(store: Store, peers: Peers, to: NodeId, grants: LeaseGrants) {
     let answers = timeout(ANSWER_WITHIN, peers.call(to, &call)).await;
     if let Ok(Ok(answers)) = answers {
         store.note_lease_answers(to, &answers);
+    }
+}
+
+/// [`send`] for near grants.
+async fn send_near(store: Store, peers: Peers, to: NodeId, grants: NearGrants) {
+    let call = Call::near_leases(grants);
+    let answers = timeout(ANSWER_WITHIN, peers.call(to, &call)).await;
+    if let Ok(Ok(answers)) = answers {
+        store.note_near_answers(to, &answers);
     }
 }

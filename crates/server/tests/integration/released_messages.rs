@@ -174,7 +174,15 @@ fn each_call_without_a_version_is_released() {
     let text = [4, 6, 7, 8].map(read).concat();
     has_variants::<Call>(
         &text,
-        &["Counted", "RetiredDescriptors", "RetiredNotify", "RetiredPlacement", "RetiredWaits", "Vacuum"],
+        &[
+            "Counted",
+            "NearLeases",
+            "RetiredDescriptors",
+            "RetiredNotify",
+            "RetiredPlacement",
+            "RetiredWaits",
+            "Vacuum",
+        ],
     );
     has_variants::<server::peers::inspection::Inspection>(&text, &["RetiredStatements"]);
     has_variants::<server::peers::measurement::Measurement>(&text, &["RetiredCounters", "RetiredWriters"]);

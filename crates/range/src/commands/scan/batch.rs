@@ -79,7 +79,7 @@ async fn view(core: &Core, extent: Extent<'_>, read: &ReadOptions) -> Result<(Re
 }
 
 /// The span around those of a scan, if it has many.
-fn hull(scan: &BatchScan) -> Option<Span> {
+pub(crate) fn hull(scan: &BatchScan) -> Option<Span> {
     if scan.spans.len() < MANY_SPANS.get() {
         return None;
     }
