@@ -27,8 +27,8 @@ use sql::plan::Pace;
 pub(crate) use self::list::Feed;
 use self::run::{Run, advance_all};
 use super::ahead::dry_run::DryRuns;
-use super::ahead::reads_plainly;
 use super::ahead::tasks::Subquery;
+use super::ahead::{reads_far, reads_plainly};
 use super::spill::put_row;
 use super::{Cx, subquery_cache};
 
@@ -92,7 +92,14 @@ impl<'p> Batches<'p> {
             let above = subqueries[1..].iter().filter(|above| above.pace == Pace::Pure);
             [own].into_iter().chain(above.filter_map(|above| Run::new(*above, &[], cx))).collect()
         };
-        rows >= ROWS_MIN.get() && is_plain() && !self.runs.get_or_insert_with(plan).is_empty()
+        // Row by row, its scans are plain calls.
+        let is_near_and_short = |own: &Subquery<'_>| {
+            stages::is_one_short_scan(own.plan) && !(cx.tx.may_batch_far_reads() && reads_far(own.plan, cx))
+        };
+        rows >= ROWS_MIN.get()
+            && is_plain()
+            && !subqueries.first().is_some_and(is_near_and_short)
+            && !self.runs.get_or_insert_with(plan).is_empty()
     }
 
     /// How many of the subqueries it runs.

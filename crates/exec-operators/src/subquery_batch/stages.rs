@@ -47,6 +47,20 @@ pub(super) fn fits(plan: &Plan) -> bool {
         && nodes.iter().any(looks_up)
 }
 
+/// Whether a subquery only aggregates one short scan. A batch would start its operators twice for each outer row.
+pub(super) fn is_one_short_scan(mut plan: &Plan) -> bool {
+    while let PlanKind::Project { input, .. } = &plan.kind {
+        plan = input;
+    }
+    let PlanKind::Aggregate { input, .. } = &plan.kind else { return false };
+    let below: &Plan = if let PlanKind::Project { input, .. } = &input.kind { input } else { input };
+    let PlanKind::Scan(scan) = &below.kind else { return false };
+    fed_input(plan).is_none()
+        && scan.shard_count().is_none()
+        && scan.bounds.len() == 1
+        && crate::scan::is_short(&scan.bounds, 0)
+}
+
 /// The input of a node that can be fed: it asks that operator for rows, and for nothing else.
 fn fed_input(plan: &Plan) -> Option<&Plan> {
     match &plan.kind {
