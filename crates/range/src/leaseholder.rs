@@ -287,7 +287,7 @@ impl Leaseholder {
     /// no new requests can arrive.
     pub fn highest_read(&self) -> Timestamp {
         // In this order: the reads of a holder are in the timestamp cache before its lease is forgotten.
-        self.0.replica_leases.latest().max(self.0.highest_read())
+        self.0.replica_leases.latest(self.0.clock.max_offset()).max(self.0.highest_read())
     }
 
     /// The row locks that are held here, for the next leaseholder. Call it before [`Leaseholder::close`].

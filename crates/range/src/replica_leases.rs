@@ -164,10 +164,12 @@ impl ReplicaLeases {
         state.is_global(footprint) || state.near.indexes.cover(footprint)
     }
 
-    /// The latest end of any lease that was not taken back.
-    pub fn latest(&self) -> Timestamp {
+    /// The time of this node by which each lease that was not taken back has ended on all clocks. If this node is elected
+    /// again at once, it must acknowledge no write before.
+    pub fn latest(&self, max_offset: Duration) -> Timestamp {
         let state = self.state.lock();
-        state.holders.values().map(|holder| holder.end.until).fold(state.ended_ts, Timestamp::max)
+        let ends = state.holders.values().map(|holder| holder.end.until).filter(|until| *until > Timestamp::ZERO);
+        ends.map(|until| until.add(max_offset)).fold(state.ended_ts, Timestamp::max)
     }
 }
 

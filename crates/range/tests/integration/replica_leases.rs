@@ -306,6 +306,8 @@ async fn a_holder_whose_log_lags_returns_its_lease() {
 async fn a_transfer_takes_the_lease_back() {
     let mut pair = Pair::leased();
     let read_ts = pair.serve(AUTHOR).unwrap();
+    let until = pair.grant(true).grant.until;
+    assert_eq!(pair.leaseholder.highest_read(), until.add(MAX_OFFSET), "a new term would wait for the lease");
     let leaseholder = pair.leaseholder.clone();
     let taking_back = tokio::spawn(async move { leaseholder.take_back_leases().await });
     settle().await;
