@@ -99,10 +99,11 @@ def secure_node(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def trio(tmp_path_factory):
-    """Three secure nodes shared by the tests of one worker. The first leads all ranges."""
+    """Three secure nodes shared by the tests of one worker. The first leads all ranges, and grants no replica leases."""
     zones = ["zone=z0", "zone=z1", "zone=z2"]
     with harness.cluster(3, secure=True, localities=zones, folder=tmp_path_factory.mktemp("trio")) as nodes:
         nodes.await_replicas()
+        nodes.keep_reads_at_leaseholders()
         first = nodes.index(nodes.pin_leases())
         yield nodes[first:] + nodes[:first]
 

@@ -37,6 +37,7 @@ def start(binary: str) -> Iterator[list[Node]]:
     zones = ["zone=a", "zone=b", "zone=c"]
     with harness.cluster(3, binary=binary, localities=zones, flags=["--range-max-requests", "0"], env=ENV) as nodes:
         nodes.await_replicas()
+        nodes.keep_reads_at_leaseholders()
         leader = nodes.pin_leases()
         load(leader)
         yield sorted(nodes, key=lambda node: node is not leader)

@@ -38,6 +38,7 @@ def nodes(tmp_path_factory):
     with harness.cluster(3, localities=["zone=a", "zone=b", "zone=c"], folder=folder, flags=flags, env=env) as nodes:
         nodes.await_replicas()
         eventually(lambda: all(node.metrics()["holdfast_cluster_version"] >= 8 for node in nodes))
+        nodes.keep_reads_at_leaseholders()
         first = nodes.index(nodes.pin_leases())
         yield nodes[first], nodes[first - 1]
 

@@ -143,6 +143,10 @@ class Cluster(Sequence[Node]):
         """For tests of ranges with Raft groups of their own. Otherwise placement joins those that commit together."""
         self.leader().sql("SET CLUSTER SETTING kv.raft_groups.enabled = off")
 
+    def keep_reads_at_leaseholders(self) -> None:
+        """For tests of what a read at another node costs. Otherwise followers soon serve the tables that they mostly read."""
+        self.leader().sql("SET CLUSTER SETTING kv.replica_leases.enabled = off")
+
     def await_replicas(self, seconds: float = 60) -> None:
         """Waits until each range has all its replicas. Only then does a new cluster survive the loss of any node."""
         eventually(lambda: {row["mode"] for row in self.ranges()} == {"target"}, seconds, "full replication", interval=0.1)

@@ -41,7 +41,7 @@ def test_work_at_home_waits_only_for_its_quorum(cluster, count, goal):
             await_count(session, [PURCHASE], int(goal != "ZONE"), IDLE_SECONDS)
 
 
-def test_a_cluster_in_one_region_grants_no_replica_leases(cluster):
+def test_a_cluster_in_one_region_leases_no_table_that_is_hardly_read(cluster):
     nodes = cluster(3, regions=["eu"])
     nodes[0].sql("ALTER DATABASE holdfast PRIMARY REGION eu")
     nodes[0].sql("CREATE TABLE plan (id int PRIMARY KEY) LOCALITY GLOBAL; INSERT INTO plan VALUES (1)")
