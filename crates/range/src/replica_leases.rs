@@ -168,7 +168,8 @@ impl ReplicaLeases {
     /// again at once, it must acknowledge no write before.
     pub fn latest(&self, max_offset: Duration) -> Timestamp {
         let state = self.state.lock();
-        let ends = state.holders.values().map(|holder| holder.end.until).filter(|until| *until > Timestamp::ZERO);
+        let ends =
+            state.holders.values().map(|holder| holder.end.until).filter(|until| *until > Timestamp::ZERO);
         ends.map(|until| until.add(max_offset)).fold(state.ended_ts, Timestamp::max)
     }
 }
