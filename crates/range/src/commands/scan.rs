@@ -345,7 +345,7 @@ impl Pass {
 
     /// The part of the span from this key on, in a forward scan.
     fn rest_from(&self, start: Key) -> Option<Span> {
-        Some(Span::new(start, self.span.end.clone())).filter(|rest| !rest.is_empty())
+        (start < self.span.end).then(|| Span::new(start, self.span.end.clone()))
     }
 
     fn rest_behind(&self, last: Key) -> Option<Span> {

@@ -100,7 +100,10 @@ impl Stripe {
 
     /// Takes the columns that it lacks from another stripe of the same rows.
     pub fn add_columns_of(&mut self, other: &Stripe) {
-        base::invariant!(self.count == other.count, "CC2: a stripe has changed without a write");
+        if self.count != other.count {
+            base::invariant::Violation::report(format_args!("CC2: a stripe has changed without a write"));
+            return;
+        }
         for (id, column) in &other.values {
             if let Err(at) = self.values.binary_search_by_key(id, |(known, _)| *known) {
                 self.values.insert(at, (*id, column.clone()));

@@ -7,6 +7,9 @@
 //! ```
 //! All this happens behind the checks of the read, on its snapshot (CC4).
 
+#[cfg(test)]
+mod tests;
+
 use std::sync::Arc;
 
 use base::{Key, Span};
