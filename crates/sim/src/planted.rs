@@ -1,5 +1,10 @@
 //! Planted bugs, by name. If one of them is active, some seed must fail.
 
+/// Options for the bugs of the cache of columns.
+#[cfg(debug_assertions)]
+const STRIPES: &str = "--faults hand-over --workloads reports \
+                       --pin cache.stripe_rows=6,cache.stripe_scan_rows=2,range.short_scan_keys=1";
+
 /// The name of each bug, options that make the simulator find it soon, and a function that activates it.
 #[cfg(debug_assertions)]
 const BUGS: &[(&str, &str, fn())] = &[
@@ -106,6 +111,11 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("step-ignores-cancellation", "--faults isolation --workloads bank,queue --raft-log-bytes 1000", || {
         storage(storage::planted::Bug::StepIgnoresCancellation)
     }),
+    ("stripe-is-not-settled", STRIPES, || storage(storage::planted::Bug::StripeIsNotSettled)),
+    ("stripe-serves-older-read", STRIPES, || storage(storage::planted::Bug::StripeServesOlderRead)),
+    ("write-keeps-stripe", STRIPES, || storage(storage::planted::Bug::WriteKeepsStripe)),
+    ("stripe-exceeds-span", STRIPES, || range(range::planted::Bug::StripeExceedsSpan)),
+    ("stripe-hides-error", STRIPES, || range(range::planted::Bug::StripeHidesError)),
     ("value-without-row", "--faults hand-over --workloads documents --pin sql.large_value_bytes=64", || {
         datum(datum::planted::Bug::ValueWithoutRow)
     }),

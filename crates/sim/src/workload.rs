@@ -33,6 +33,7 @@ mod queue;
 mod region_goals;
 mod regions;
 mod register;
+mod reports;
 mod routines;
 mod row_mutex;
 mod sequence;
@@ -154,6 +155,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("sequence-order", |seed| seed % 83 % 13 == 11, || Box::new(sequence_order::SequenceOrder::default())),
     ("documents", |seed| seed % 73 % 11 == 7, || Box::new(documents::Documents::default())),
     ("pages", |seed| seed % 71 % 4 == 2, || Box::new(pages::Pages::default())),
+    ("reports", |seed| seed % 79 % 8 == 4, || Box::new(reports::Reports)),
     // These give the run regions, so they run only if they are named.
     ("region-residency", |_| false, || Box::new(region_goals::RegionGoals::new(true))),
     ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),
