@@ -245,8 +245,9 @@ impl<'e> Cx<'e> {
         let round_trips = self.state.session.shared.round_trips.count();
         let far_round_trips = self.state.session.shared.round_trips.far_count();
         let dead_entries = proto::DeadEntries::current_count();
+        let cached_rows = proto::DeadEntries::current_cached_rows();
         let rows = self.tx.txn().rows_read();
-        ReadCounts { rows, dead_entries, round_trips, far_round_trips, ..ReadCounts::default() }
+        ReadCounts { rows, cached_rows, dead_entries, round_trips, far_round_trips, ..ReadCounts::default() }
             .since(self.state.profiled_reads)
     }
 

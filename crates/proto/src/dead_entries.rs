@@ -1,4 +1,5 @@
-//! [`DeadEntries`]: counts the old versions and tombstones that the scans of one statement have passed.
+//! [`DeadEntries`]: counts the old versions and tombstones that the scans of one statement have passed, and
+//! the rows that they have read from the cache of columns instead.
 //!
 //! The counter belongs to the future that is being polled, as a [trace](base::trace) does. So no request or answer has
 //! a field for it, and a statement without a counter pays nothing.
@@ -15,7 +16,13 @@ thread_local! {
 
 /// A counter of dead entries. Its clones share the count.
 #[derive(Clone, Debug, Default)]
-pub struct DeadEntries(Arc<AtomicU64>);
+pub struct DeadEntries(Arc<Counts>);
+
+#[derive(Debug, Default)]
+struct Counts {
+    dead_entries: AtomicU64,
+    cached_rows: AtomicU64,
+}
 
 impl DeadEntries {
     /// The counter of the future that is being polled.
@@ -42,12 +49,27 @@ impl DeadEntries {
 
     /// The count so far.
     pub fn count(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+        self.0.dead_entries.load(Ordering::Relaxed)
     }
 
     /// A scan has passed so many.
     pub fn add(&self, entries: u64) {
-        self.0.fetch_add(entries, Ordering::Relaxed);
+        self.0.dead_entries.fetch_add(entries, Ordering::Relaxed);
+    }
+
+    /// The cached rows of the current counter; 0 without one.
+    pub fn current_cached_rows() -> u64 {
+        DeadEntries::current().map_or(0, |counter| counter.cached_rows())
+    }
+
+    /// The rows from the cache of columns so far.
+    pub fn cached_rows(&self) -> u64 {
+        self.0.cached_rows.load(Ordering::Relaxed)
+    }
+
+    /// A scan has read so many rows from the cache of columns.
+    pub fn add_cached_rows(&self, rows: u64) {
+        self.0.cached_rows.fetch_add(rows, Ordering::Relaxed);
     }
 }
 

@@ -50,6 +50,8 @@ pub struct Actual {
 pub struct ReadCounts {
     /// Rows and index entries, also those that a filter has dropped.
     pub rows: u64,
+    /// Those of them that scans have read from the cache of columns.
+    pub cached_rows: u64,
     /// Old versions and tombstones that scans have passed.
     pub dead_entries: u64,
     /// Waits for other nodes.
@@ -67,6 +69,7 @@ impl ReadCounts {
     pub fn plus(self, other: ReadCounts) -> ReadCounts {
         ReadCounts {
             rows: self.rows + other.rows,
+            cached_rows: self.cached_rows + other.cached_rows,
             dead_entries: self.dead_entries + other.dead_entries,
             round_trips: self.round_trips + other.round_trips,
             far_round_trips: self.far_round_trips + other.far_round_trips,
@@ -79,6 +82,7 @@ impl ReadCounts {
     pub fn since(self, earlier: ReadCounts) -> ReadCounts {
         ReadCounts {
             rows: self.rows.saturating_sub(earlier.rows),
+            cached_rows: self.cached_rows.saturating_sub(earlier.cached_rows),
             dead_entries: self.dead_entries.saturating_sub(earlier.dead_entries),
             round_trips: self.round_trips.saturating_sub(earlier.round_trips),
             far_round_trips: self.far_round_trips.saturating_sub(earlier.far_round_trips),
@@ -89,10 +93,11 @@ impl ReadCounts {
 
     fn named(self) -> impl Iterator<Item = (&'static str, u64)> {
         let far = (self.far_round_trips > 0).then_some(("Far Round Trips", self.far_round_trips));
+        let cached = (self.cached_rows > 0).then_some(("Cached Rows", self.cached_rows));
         let dead = (self.dead_entries > 0).then_some(("Dead Entries", self.dead_entries));
         let local = (self.local_reads > 0).then_some(("Local Reads", self.local_reads));
         let remote = (self.remote_reads > 0).then_some(("Remote Reads", self.remote_reads));
-        [Some(("Rows Read", self.rows)), dead, local, remote, Some(("Round Trips", self.round_trips)), far]
+        [Some(("Rows Read", self.rows)), cached, dead, local, remote, Some(("Round Trips", self.round_trips)), far]
             .into_iter()
             .flatten()
     }

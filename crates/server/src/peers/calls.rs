@@ -231,8 +231,8 @@ calls! {
     /// A request to the node as the sequence server of this term.
     Sequence sequence(term: u64, request: exec::sequence::Request) -> exec::sequence::Reply, Purpose::Sequence
         => node.sql()?.sequences.answer(term, request).await;
-    /// An encoded read of EXPLAIN ANALYZE. The answer also says how many dead entries its scans have passed.
-    Counted counted(message: Bytes) -> (Bytes, u64) [since Version::RELEASE_0_6], Purpose::Range
+    /// An encoded read of EXPLAIN ANALYZE. The answer also has the dead entries and the cached rows of its scans.
+    Counted counted(message: Bytes) -> (Bytes, u64, u64) [since Version::RELEASE_0_6], Purpose::Range
         => super::counted_calls::answer(node, from, message).await?;
     /// Sweeps the node's replicas of these spans for a moment. The answer is what is left of the spans, or
     /// `None` if the node cannot sweep now.

@@ -32,8 +32,9 @@ pub(super) fn call<'a>(
     let message = encode(counted.message());
     Some(Box::pin(async move {
         let answer = network.call(to, since, &message).await?;
-        let (answer, entries) = decode_reply::<(Bytes, u64)>(to, &answer)?;
+        let (answer, entries, cached_rows) = decode_reply::<(Bytes, u64, u64)>(to, &answer)?;
         counter.add(entries);
+        counter.add_cached_rows(cached_rows);
         Ok(answer)
     }))
 }
@@ -43,12 +44,12 @@ pub(super) fn answer(
     node: &Handlers,
     from: NodeId,
     message: Bytes,
-) -> BoxFuture<'_, Result<(Bytes, u64), NoAnswer>> {
+) -> BoxFuture<'_, Result<(Bytes, u64, u64), NoAnswer>> {
     Box::pin(async move {
         let call = decode::<Call>(&message).ok().filter(may_scan).ok_or(NoAnswer::Failed)?;
         let counter = DeadEntries::default();
         let answering = Box::pin(call.answer(node, from));
         let Encoded(answer) = DeadEntries::scope(Some(counter.clone()), answering).await?;
-        Ok((Bytes::from(answer), counter.count()))
+        Ok((Bytes::from(answer), counter.count(), counter.cached_rows()))
     })
 }

@@ -146,6 +146,7 @@ impl Session {
         let answers = ReadSources::current_counts();
         ReadCounts {
             rows,
+            cached_rows: DeadEntries::current_cached_rows(),
             dead_entries: DeadEntries::current_count(),
             round_trips: self.shared.round_trips.count(),
             far_round_trips: self.shared.round_trips.far_count(),

@@ -13,7 +13,7 @@ mod tests;
 use std::sync::Arc;
 
 use base::{Key, Span};
-use proto::{KvError, ScanRequest};
+use proto::{DeadEntries, KvError, ScanRequest};
 use sql_eval::program::{Output, Stripe, StripeBuilder, StripeColumns};
 use storage::keys::mvcc_prefix;
 use storage::stripes::{Content, Filling, Stretch, StripeView};
@@ -168,6 +168,9 @@ impl Pass {
         })?;
         let rows = self.examined - examined_earlier;
         settings.cached_rows.add(rows);
+        if let Some(counter) = DeadEntries::current() {
+            counter.add_cached_rows(rows);
+        }
         self.turn_keys = 1 + rows / CACHED_TURN_FACTOR;
         let rest = self.rest_after_stripes(full_at.as_ref(), span.end);
         Ok(self.go_on(rest, full_at.is_some()))
