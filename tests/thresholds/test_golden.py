@@ -105,6 +105,22 @@ def test_session_with_nearly_all_values_apart(node_with_tiny_values, name):
         assert status == 0, said
 
 
+@pytest.fixture(scope="module")
+def node_with_tiny_stripes():
+    pins = "cache.stripe_rows=3,cache.stripe_scan_rows=1,range.short_scan_keys=1,pushdown.kernel_batch_rows=1"
+    with harness.cluster(1, secure=True, env=registry.draw(SEED, "*=default", pins)) as nodes:
+        yield nodes
+
+
+@pytest.mark.parametrize("name", [name if name == "queries" else pytest.param(name, marks=pytest.mark.long) for name in SMALL])
+def test_session_with_stripes_of_three_rows(node_with_tiny_stripes, name):
+    """The second scan of a table fills its stripes, and the later ones read them."""
+    [node] = node_with_tiny_stripes
+    with sessions.empty_database(node_with_tiny_stripes, node, name) as url:
+        assert play(url, name, has_shards=False) == ""
+    assert name != "queries" or node.metrics()["holdfast_scan_cached_rows_total"] > 0
+
+
 @pytest.mark.parametrize("name", chosen_sessions())
 def test_session(url, name):
     if diff := play(url, name, HAS_SHARDS):
