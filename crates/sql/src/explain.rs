@@ -97,9 +97,17 @@ impl ReadCounts {
         let dead = (self.dead_entries > 0).then_some(("Dead Entries", self.dead_entries));
         let local = (self.local_reads > 0).then_some(("Local Reads", self.local_reads));
         let remote = (self.remote_reads > 0).then_some(("Remote Reads", self.remote_reads));
-        [Some(("Rows Read", self.rows)), cached, dead, local, remote, Some(("Round Trips", self.round_trips)), far]
-            .into_iter()
-            .flatten()
+        [
+            Some(("Rows Read", self.rows)),
+            cached,
+            dead,
+            local,
+            remote,
+            Some(("Round Trips", self.round_trips)),
+            far,
+        ]
+        .into_iter()
+        .flatten()
     }
 }
 

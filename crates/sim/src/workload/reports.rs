@@ -79,7 +79,10 @@ async fn read_past(session: &Session) -> Result<(), Failure> {
 
 impl Workload for Reports {
     fn tables(&self) -> Vec<String> {
-        vec!["CREATE TABLE IF NOT EXISTS reports (id int PRIMARY KEY, amount int, note text)".to_owned(), load("true")]
+        vec![
+            "CREATE TABLE IF NOT EXISTS reports (id int PRIMARY KEY, amount int, note text)".to_owned(),
+            load("true"),
+        ]
     }
 
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {

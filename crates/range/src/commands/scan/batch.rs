@@ -200,7 +200,7 @@ impl Reading<'_> {
     /// Reads some spans of a scan, at least one, into one output, and then divides that.
     async fn pages(
         &mut self,
-        source: Source,
+        mut source: Source,
         scan: &BatchScan,
         spans: &[Span],
     ) -> Result<Vec<BatchAnswer<BatchPage>>, KvError> {
@@ -225,7 +225,7 @@ impl Reading<'_> {
             }
             let bytes = pass.bytes();
             (pass.rows_left, pass.byte_limit, pass.examined) = (rows_max, bytes + page_bytes, 0);
-            let resume = self.run(&mut pass, &source).await;
+            let resume = self.run(&mut pass, &mut source).await;
             self.budget.bytes = self.budget.bytes.saturating_sub(pass.bytes().saturating_sub(bytes) * factor);
             let rows = (rows_max - pass.rows_left) as usize;
             outcomes.push(Outcome { position, rows, examined: pass.examined, resume });
@@ -249,7 +249,8 @@ impl Reading<'_> {
     }
 
     /// Reads the span of the pass up to one of its limits, or of the batch. Returns what is left of it.
-    async fn run(&mut self, pass: &mut Pass, source: &Source) -> Result<Option<Span>, KvError> {
+    /// A shared reference to the source could not be sent to another thread.
+    async fn run(&mut self, pass: &mut Pass, source: &mut Source) -> Result<Option<Span>, KvError> {
         loop {
             let before = pass.examined;
             let progress = pass.turn(source, self.settings);

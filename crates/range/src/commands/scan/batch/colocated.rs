@@ -42,7 +42,7 @@ impl Reading<'_> {
     /// `None` beyond a limit.
     async fn run_scans(
         &mut self,
-        source: Source,
+        mut source: Source,
         join: &ColocatedJoin,
         span: &Span,
         byte_limit: u64,
@@ -68,7 +68,7 @@ impl Reading<'_> {
             let mut pass = Pass::new(&source, &request, span, self.at, self.settings, self.group)?;
             for part in &scan.spans {
                 pass.restart(&source, part)?;
-                let rest = self.run(&mut pass, &source).await?;
+                let rest = self.run(&mut pass, &mut source).await?;
                 if rest.is_some() || pass.bytes() >= pass.byte_limit {
                     return Ok(None);
                 }

@@ -91,8 +91,10 @@ struct Scan {
 impl World {
     fn new(bytes_max: usize, stripe_rows: u64, scan_rows_per_turn: u64) -> World {
         let (plain, metrics) = (MemEngine::new(), Registry::default());
-        let cached = HeadCache::with_stripes(Arc::new(plain.clone()), 0, StripeLimits::new(bytes_max, &metrics));
-        let settings = Settings { stripe_scan_rows: 2, stripe_rows, scan_rows_per_turn, ..Settings::default() };
+        let cached =
+            HeadCache::with_stripes(Arc::new(plain.clone()), 0, StripeLimits::new(bytes_max, &metrics));
+        let settings =
+            Settings { stripe_scan_rows: 2, stripe_rows, scan_rows_per_turn, ..Settings::default() };
         World { plain, cached, settings, bytes: metrics.gauge("storage_stripes_bytes", &[], ""), now: 10 }
     }
 
@@ -101,7 +103,13 @@ impl World {
         let mut batch = WriteBatch::new();
         for id in ids {
             let value = value(id + self.now as i64);
-            put_version(&mut batch, key(table, id).as_bytes(), Timestamp::new(self.now, 0), TxnId(1), Some(&value));
+            put_version(
+                &mut batch,
+                key(table, id).as_bytes(),
+                Timestamp::new(self.now, 0),
+                TxnId(1),
+                Some(&value),
+            );
         }
         batch
     }
@@ -138,7 +146,9 @@ impl World {
     fn turn(&self, mut scan: Scan) -> Result<String, Box<Scan>> {
         Ok(match scan.pass.turn(&scan.source, &self.settings) {
             Ok(Progress::More) => return Err(Box::new(scan)),
-            Ok(Progress::Done(resume)) => format!("{resume:?} {} {:?}", scan.pass.examined, scan.pass.sink.finish()),
+            Ok(Progress::Done(resume)) => {
+                format!("{resume:?} {} {:?}", scan.pass.examined, scan.pass.sink.finish())
+            }
             // How many of the later intents it reports depends on where the scanner ends.
             Err(KvError::Intents(intents)) => format!("{:?}", intents[0]),
             Err(error) => format!("{error:?}"),
@@ -173,12 +183,25 @@ impl World {
             0 | 1 => put_version(&mut batch, row.as_bytes(), now, TxnId(1), None),
             2 => {
                 let value = Some(value(id).into());
-                let intent = Intent { txn: txn(2), number: 1, prepare_ts: now, anchor: row.clone(), birth: now, value };
+                let intent = Intent {
+                    txn: txn(2),
+                    number: 1,
+                    prepare_ts: now,
+                    anchor: row.clone(),
+                    birth: now,
+                    value,
+                };
                 put_intent(&mut batch, row.as_bytes(), &intent);
             }
             3..6 => (0..ROWS).for_each(|id| self.remove_any_intent(id, &mut batch)),
             // A commit that has taken long, and garbage collection.
-            6 => put_version(&mut batch, row.as_bytes(), Timestamp::new(self.now - 5, 1), TxnId(1), Some(&value(id))),
+            6 => put_version(
+                &mut batch,
+                row.as_bytes(),
+                Timestamp::new(self.now - 5, 1),
+                TxnId(1),
+                Some(&value(id)),
+            ),
             7 => batch.delete(Space::Mvcc, &version_key(row.as_bytes(), Timestamp::new(11, 0))),
             8 => {
                 let (start, end) = mvcc_span(&span(0, ids));
@@ -266,13 +289,20 @@ fn scans_beside_writes_give_the_answers_of_a_plain_engine() {
 #[cfg(debug_assertions)]
 fn each_planted_bug_gives_a_wrong_answer() {
     use storage::planted::Bug::{
-        BulkChangeKeepsStripes, OldSnapshotUsesStripe, StripeIsNotSettled, StripeServesOlderRead, WriteKeepsStripe,
+        BulkChangeKeepsStripes, OldSnapshotUsesStripe, StripeIsNotSettled, StripeServesOlderRead,
+        WriteKeepsStripe,
     };
 
     use crate::planted::Bug::{StripeExceedsSpan, StripeHidesError};
 
     let is_found = || (0..200).any(|seed| run(seed).is_err());
-    for bug in [StripeIsNotSettled, StripeServesOlderRead, WriteKeepsStripe, OldSnapshotUsesStripe, BulkChangeKeepsStripes] {
+    for bug in [
+        StripeIsNotSettled,
+        StripeServesOlderRead,
+        WriteKeepsStripe,
+        OldSnapshotUsesStripe,
+        BulkChangeKeepsStripes,
+    ] {
         let _planted = storage::planted::plant(bug);
         assert!(is_found(), "{bug:?}");
     }
@@ -337,7 +367,8 @@ fn a_table_that_does_not_fit_keeps_a_part_until_another_one_is_used() {
 fn parts_end_at_the_borders_of_stripes() {
     let mut world = World::new(1 << 20, 10, 40);
     world.put(0, 0..200);
-    let divide = |world: &World| world.cached.snapshot().unwrap().stripes().unwrap().divide(&span(0, 5..200), 4);
+    let divide =
+        |world: &World| world.cached.snapshot().unwrap().stripes().unwrap().divide(&span(0, 5..200), 4);
     assert_eq!(divide(&world), None);
     assert_eq!([(); 2].map(|()| world.cached_rows(0, 1)), [0, 0]);
     let parts = divide(&world).unwrap();
