@@ -126,6 +126,19 @@ impl Admission {
         }
     }
 
+    /// How many workers of the runtime are awake now. `usize::MAX` while timers fire late: then no core is idle, even if
+    /// some workers are.
+    pub fn busy_workers(&self) -> usize {
+        if self.pacing.as_ref().is_some_and(|(permits, _)| permits.are_timers_late()) {
+            return usize::MAX;
+        }
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return 0 };
+        let metrics = runtime.metrics();
+        // The count is odd while a worker is parked.
+        let is_awake = |worker: &usize| metrics.worker_park_unpark_count(*worker).is_multiple_of(2);
+        (0..metrics.num_workers()).filter(is_awake).count()
+    }
+
     /// Whether there was work without a share since the last call, and how many steps wait for a permit.
     fn take_demand(&self) -> (bool, usize) {
         self.pacing.as_ref().map_or((true, 0), |(permits, _)| permits.take_demand())

@@ -123,6 +123,10 @@ impl Permits {
         }
     }
 
+    pub fn are_timers_late(&self) -> bool {
+        self.state.lock().late_until.is_some()
+    }
+
     pub fn take_demand(&self) -> (bool, usize) {
         let waiters: usize = self.state.lock().queued.iter().map(BTreeMap::len).sum();
         (self.other_polls.swap(0, Ordering::Relaxed) >= OTHER_POLLS, waiters)

@@ -133,7 +133,8 @@ base::threshold! {
     ANSWER_BYTES_MAX: u64 = 4 << 20, Bytes "range.answer_bytes", drawn 256..=(16 << 10);
     /// The keys that a scan looks at before other tasks may run.
     SCAN_ROWS_PER_TURN: u64 = 1_024, Count "range.scan_turn_keys", drawn 2..=64;
-    /// The rows that a scan reads before it asks other threads for help.
+    /// The rows that a scan reads before it asks other threads for help. It does so after an eighth of them if as many
+    /// are known to follow.
     SCAN_ROWS_ALONE: u64 = 32_768, Count "range.parallel_scan_rows", drawn 2..=256;
     /// A scan of this many rows is noted by the cache of columns, so that the next one fills it.
     STRIPE_SCAN_ROWS: u64 = 512, Count "cache.stripe_scan_rows", drawn 1..=4;

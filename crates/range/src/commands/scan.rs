@@ -112,18 +112,11 @@ async fn read_once(
             Progress::More => {}
             Progress::Done(resume) => break resume,
         }
-        alone += settings.scan_rows_per_turn;
-        if alone >= settings.scan_rows_alone {
-            alone = 0;
-            if parallel::pays(request, pass.bytes(), pass.byte_limit)
-                && admission::payer().is_none_or(|payer| !payer.is_held())
-            {
-                let rest = parallel::within_page(engine, &source, request, &pass, pass.span.clone());
-                let rest = rest.map_err(|e| e.into_kv(group))?;
-                if let Some(team) = Team::gather(engine, &source, request, &rest, at, settings, group)? {
-                    return Ok((team.finish(pass).await?, None));
-                }
-            }
+        alone += pass.turn_keys;
+        if parallel::is_due(alone - pass.turn_keys, alone, settings)
+            && let Some(team) = Team::gather(engine, &source, request, (&pass, alone), at, settings)?
+        {
+            return Ok((team.finish(pass).await?, None));
         }
         between_turns().await;
     };

@@ -195,8 +195,14 @@ async fn programs_give_the_same_with_any_number_of_helpers() {
         let rng = Rng::new(seed);
         let blocking = if seed % 2 == 0 { Blocking::Inline } else { Blocking::Pool };
         let env = Env::new(Arc::new(OsClock::new()), seed, blocking);
+        // With half of the seeds, other work often takes all cores. Then helpers leave their parts, and others come.
+        let looks = std::sync::atomic::AtomicU64::new(0);
+        let busy_workers = move || {
+            let look = looks.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+            if seed >= 24 && look % 2 == 1 { 3 } else { 1 }
+        };
         let settings = Settings {
-            scan_helpers: Some(ScanHelpers::new(env, (seed % 3) as usize)),
+            scan_helpers: Some(ScanHelpers::new(env, (seed % 3) as usize).beside(busy_workers)),
             scan_rows_alone: 20,
             // Only a long turn compiles its program.
             scan_rows_per_turn: if seed % 4 == 3 { 400 } else { 7 },

@@ -498,6 +498,9 @@ impl Start {
         });
         let admission = self.admission.clone();
         self.spawn_until_stop("admission", async move { admission.watch_timers().await });
+        let admission = self.admission.clone();
+        let scan_helpers = range::ScanHelpers::new(self.env.clone(), self.config.scan_helpers)
+            .beside(move || admission.busy_workers());
         let settings = range::Settings {
             admission: self.admission.clone(),
             max_offset: self.config.max_offset,
@@ -522,7 +525,7 @@ impl Start {
                 &[],
                 "Rows that scans have read from the cache of columns of this node.",
             ),
-            scan_helpers: Some(range::ScanHelpers::new(self.env.clone(), self.config.scan_helpers)),
+            scan_helpers: Some(scan_helpers),
             exports: range::Exports::new(self.config.memory_bytes / 16, &self.metrics),
 lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
 ..range::Settings::default()

@@ -7,30 +7,38 @@
 //! All parts read the same snapshot. Their outputs are joined in key order, up to the first part that has failed, has
 //! reached the byte limit, or was not read. So rows and errors are those of a scan by one thread, except that a group
 //! may have a partial state from each part.
+//!
+//! Helpers come and go as [cores are idle](ScanHelpers). One that leaves hands its part to the next thread that needs one.
+
+mod helpers;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-use base::env::Env;
 use base::interrupt::{Interrupt, watching};
 use base::{GroupId, Span};
+use parking_lot::Mutex;
 use proto::{DeadEntries, KvError, ScanRequest, ScanResponse, ScanRows};
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 use storage::keys::mvcc_span;
 use storage::split_key::divide;
 use storage::{Engine, ReadAt, Space};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::task::JoinHandle;
 
+pub use self::helpers::ScanHelpers;
 use super::{Pass, Progress, Source, between_turns};
 use crate::settings::Settings;
 
-/// The most helpers of one scan.
-const HELPERS_MAX: usize = 7;
+/// The first look whether to divide a scan comes after this fraction of [`Settings::scan_rows_alone`].
+const FIRST_LOOK: u64 = 8;
+/// A scan of unknown length is divided for at most so many threads.
+const GUESSED_THREADS_MAX: usize = 8;
 /// With several parts for each thread, the threads end at about the same time even if the parts differ in size.
 const PARTS_PER_THREAD: usize = 12;
 /// If a page has room for more than so many stretches like the one that was read alone, all of the span is divided.
-const STRETCHES_MAX: u64 = 256;
+const STRETCHES_MAX: u64 = 2048;
 const HALVINGS_MAX: usize = 12;
 
 base::threshold! {
@@ -39,25 +47,24 @@ base::threshold! {
     SCATTERED_GROUPS_BYTES_MAX: u64 = 512 << 10, Bytes "range.parallel_group_bytes", drawn 256..=(16 << 10);
     /// A page of rows of this size is worth the start of several threads.
     LARGE_PAGE_BYTES: u64 = 2 << 20, Bytes "range.parallel_page_bytes", drawn 256..=(64 << 10);
+    /// After so many turns a helper checks whether other work needs its core, and a scan looks for idle cores.
+    TURNS_PER_CHECK: u32 = 8, Count "range.parallel_check_turns", drawn 1..=4;
 }
 
-/// The threads that help with long scans. All ranges of a node share them.
-#[derive(Clone)]
-pub struct ScanHelpers {
-    env: Env,
-    idle: Arc<Semaphore>,
+/// Whether a scan that has read so many keys alone, before and after its last turn, should look for helpers now.
+pub(super) fn is_due(before: u64, keys: u64, settings: &Settings) -> bool {
+    let (first, every) = (settings.scan_rows_alone / FIRST_LOOK, settings.scan_rows_alone.max(1));
+    (before < first && first <= keys) || before / every < keys / every
 }
 
-impl ScanHelpers {
-    /// At most `count` helpers work at the same time.
-    pub fn new(env: Env, count: usize) -> ScanHelpers {
-        ScanHelpers { env, idle: Arc::new(Semaphore::new(count)) }
-    }
+/// Whether the scan's role or database must wait for its share of CPU time. A helper cannot wait.
+fn is_held() -> bool {
+    admission::payer().is_some_and(|payer| payer.is_held())
 }
 
 /// Whether the rest of a scan may be divided, after its first rows have given `bytes` of output. The page must have
 /// room for much more: if one part reaches the limit, the work on the later parts is lost.
-pub(super) fn pays(request: &ScanRequest, bytes: u64, byte_limit: u64) -> bool {
+fn pays(request: &ScanRequest, bytes: u64, byte_limit: u64) -> bool {
     let reads_all = request.row_limit == 0 && request.read.lock.is_none() && !request.reverse;
     let Some(program) = request.program.as_ref().filter(|_| reads_all) else { return false };
     let bytes_max = match (program.output.is_partial(), grows_steadily(program)) {
@@ -80,7 +87,7 @@ fn grows_steadily(program: &Program) -> bool {
 
 /// The start of `rest` that will probably fill the page of a pass, if that is far less than all of it. Otherwise the
 /// first part alone would fill the page.
-pub(super) fn within_page(
+fn within_page(
     engine: &dyn Engine,
     source: &Source,
     request: &ScanRequest,
@@ -91,10 +98,7 @@ pub(super) fn within_page(
     if stretches > STRETCHES_MAX || !request.program.as_deref().is_some_and(grows_steadily) {
         return Ok(rest);
     }
-    let size = |span: &Span| {
-        let (start, end) = mvcc_span(span);
-        engine.approximate_size(Space::Mvcc, &start, &end)
-    };
+    let size = |span: &Span| size_of_span(engine, span);
     // The engine may not know the size of recent writes.
     let size_max =
         size(&Span::new(request.span.start.clone(), rest.start.clone()))?.saturating_mul(2 * stretches);
@@ -110,12 +114,27 @@ pub(super) fn within_page(
     Ok(rest)
 }
 
+/// About how many keys `rest` has, if so many lie before it. `None` if the engine does not know the sizes.
+fn keys_left(
+    engine: &dyn Engine,
+    request: &ScanRequest,
+    rest: &Span,
+    keys: u64,
+) -> storage::Result<Option<u64>> {
+    let read = size_of_span(engine, &Span::new(request.span.start.clone(), rest.start.clone()))?;
+    Ok(size_of_span(engine, rest)?.saturating_mul(keys).checked_div(read).filter(|left| *left > 0))
+}
+
+fn size_of_span(engine: &dyn Engine, span: &Span) -> storage::Result<u64> {
+    let (start, end) = mvcc_span(span);
+    engine.approximate_size(Space::Mvcc, &start, &end)
+}
+
 /// The threads of one scan, before they begin.
 pub(super) struct Team {
     job: Arc<Job>,
-    env: Env,
     source: Source,
-    helpers: Vec<OwnedSemaphorePermit>,
+    hired: Vec<OwnedSemaphorePermit>,
 }
 
 /// What the threads share.
@@ -124,7 +143,10 @@ struct Job {
     at: ReadAt,
     settings: Settings,
     group: GroupId,
+    helpers: ScanHelpers,
     parts: Vec<Span>,
+    /// The parts that helpers have begun and left.
+    left: Mutex<Vec<(usize, Pass)>>,
     /// The next part to read.
     next: AtomicUsize,
     /// The parts from this one on are not needed.
@@ -146,96 +168,127 @@ impl Drop for Stop {
 }
 
 impl Team {
-    /// A team for the span `rest`. `None` if no helper is idle, or the span cannot be divided.
+    /// A team for the rest of a pass that has read so many keys. `None` if no core is idle, or dividing does not pay.
     pub(super) fn gather(
         engine: &dyn Engine,
         source: &Source,
         request: &ScanRequest,
-        rest: &Span,
+        (pass, keys): (&Pass, u64),
         at: ReadAt,
         settings: &Settings,
-        group: GroupId,
     ) -> Result<Option<Team>, KvError> {
-        let Some(ScanHelpers { env, idle }) = &settings.scan_helpers else { return Ok(None) };
-        let mut helpers: Vec<_> =
-            (0..HELPERS_MAX).map_while(|_| idle.clone().try_acquire_owned().ok()).collect();
-        if helpers.is_empty() {
+        let Some(helpers) = &settings.scan_helpers else { return Ok(None) };
+        let (group, alone) = (pass.group, settings.scan_rows_alone);
+        let is_early = keys < alone;
+        let bytes = if is_early { pass.bytes().saturating_mul(alone) / keys.max(1) } else { pass.bytes() };
+        if !pays(request, bytes, pass.byte_limit) || is_held() {
             return Ok(None);
         }
-        let count = (helpers.len() + 1) * PARTS_PER_THREAD;
+        let mut hired = helpers.hire(usize::MAX);
+        if hired.is_empty() {
+            return Ok(None);
+        }
+        let rest = within_page(engine, source, request, pass, pass.span.clone()).map_err(|e| e.into_kv(group))?;
+        let threads = helpers.threads_max();
+        let count = match keys_left(engine, request, &rest, keys).map_err(|e| e.into_kv(group))? {
+            left if is_early && left.is_none_or(|left| left < alone) => return Ok(None),
+            // Each part starts its program anew, so it should not be much shorter than the first stretch.
+            Some(left) => (left / (alone / FIRST_LOOK).max(1))
+                .clamp(FIRST_LOOK, (threads * PARTS_PER_THREAD) as u64) as usize,
+            None => threads.min(GUESSED_THREADS_MAX) * PARTS_PER_THREAD,
+        };
         let snapshot = source.reader.snapshot();
-        let parts = match snapshot.stripes().and_then(|stripes| stripes.divide(rest, count)) {
+        let parts = match snapshot.stripes().and_then(|stripes| stripes.divide(&rest, count)) {
             Some(parts) => parts,
-            None => divide(engine, &**snapshot, rest, count).map_err(|e| e.into_kv(group))?,
+            None => divide(engine, &**snapshot, &rest, count).map_err(|e| e.into_kv(group))?,
         };
         if parts.len() < 2 {
             return Ok(None);
         }
-        helpers.truncate(parts.len() - 1);
+        hired.truncate(parts.len() - 1);
         let job = Job {
             request: request.clone(),
             at,
             settings: settings.clone(),
             group,
+            helpers: helpers.clone(),
+            left: Mutex::default(),
             next: AtomicUsize::new(0),
             needed: AtomicUsize::new(parts.len()),
             bytes: AtomicU64::new(0),
             parts,
         };
-        Ok(Some(Team { job: Arc::new(job), env: env.clone(), source: source.fork(), helpers }))
+        Ok(Some(Team { job: Arc::new(job), source: source.fork(), hired }))
     }
 
     /// Reads the parts, and appends their outputs to that of `begun`.
     pub(super) async fn finish(self, begun: Pass) -> Result<ScanResponse, KvError> {
-        let Team { job, env, source, helpers } = self;
+        let Team { job, source, hired } = self;
         let _stop = Stop(job.clone());
         let rows = begun.sink.finish()?;
         drop(begun.scanner);
-        let help = |permit: OwnedSemaphorePermit| {
-            let (mut worker, own_env) = (Worker::new(&job, source.fork()), env.clone());
-            let payer = admission::payer();
-            let counter = DeadEntries::current();
-            let work = move || {
-                let job = worker.job.clone();
-                // An error of an interrupted expression ends its part like any other.
-                DeadEntries::within(counter, || {
-                    watching(&|| (!job.needs(0)).then_some(Interrupt::Canceled), || {
-                        while worker.help(payer.as_ref()) {}
-                    });
-                });
-                drop(permit);
-                worker.answers
-            };
-            env.spawn("scan-helper", async move { own_env.run_blocking(work).await })
-        };
-        let helpers: Vec<_> = helpers.into_iter().map(help).collect();
         let mut worker = Worker::new(&job, source);
-        while worker.turn() {
-            between_turns().await;
-        }
-        let mut answers = worker.answers;
-        for helper in helpers {
+        let mut running: Vec<_> = hired.into_iter().map(|permit| worker.spawn_helper(permit)).collect();
+        let mut turns = 0_u32;
+        loop {
+            let has_work = worker.turn();
+            if has_work {
+                between_turns().await;
+                turns = turns.wrapping_add(1);
+                if turns.is_multiple_of(TURNS_PER_CHECK.get()) {
+                    running.extend(job.hire().into_iter().map(|permit| worker.spawn_helper(permit)));
+                }
+            }
+            // A helper may leave a part, so the request looks for work again after each one has ended.
+            let helper = match running.iter().position(JoinHandle::is_finished) {
+                Some(ended) => running.swap_remove(ended),
+                None if has_work => continue,
+                None => match running.pop() {
+                    Some(helper) => helper,
+                    None => break,
+                },
+            };
             let lost =
                 |e| KvError::Unavailable { range: job.group, why: format!("a part of a scan was lost: {e}") };
-            answers.extend(helper.await.map_err(lost)?);
+            worker.answers.extend(helper.await.map_err(lost)?);
         }
-        job.join(rows, begun.examined, answers)
+        job.join(rows, begun.examined, worker.answers)
     }
 }
 
 impl Job {
-    /// The number of a part to read, unless the answer is large enough.
-    fn claim(&self) -> Option<usize> {
+    /// Whether the answer is large enough.
+    fn is_full(&self) -> bool {
         let (asked, bytes_max) = (self.request.byte_limit, self.settings.answer_bytes_max);
         let bytes_max = match self.request.program.as_ref().map(|program| program.output.after_joins()) {
             Some(Output::Rows(_)) if asked > 0 => asked.min(bytes_max),
             // Each part may have all groups.
             _ => bytes_max,
         };
-        if self.bytes.load(Ordering::Relaxed) >= bytes_max {
+        self.bytes.load(Ordering::Relaxed) >= bytes_max
+    }
+
+    /// The number of a part to read.
+    fn claim(&self) -> Option<usize> {
+        if self.is_full() {
             return None;
         }
         Some(self.next.fetch_add(1, Ordering::Relaxed)).filter(|part| self.needs(*part))
+    }
+
+    /// The first part that a helper has left.
+    fn take_left(&self) -> Option<(usize, Pass)> {
+        let mut left = self.left.lock();
+        let first = (0..left.len()).min_by_key(|at| left[*at].0)?;
+        Some(left.swap_remove(first))
+    }
+
+    /// Helpers for the parts that nobody reads.
+    fn hire(&self) -> Vec<OwnedSemaphorePermit> {
+        let unclaimed = self.needed.load(Ordering::Relaxed).saturating_sub(self.next.load(Ordering::Relaxed));
+        let unclaimed = if self.is_full() { 0 } else { unclaimed };
+        let open = unclaimed + self.left.lock().len();
+        self.helpers.hire(if is_held() { 0 } else { open })
     }
 
     fn needs(&self, part: usize) -> bool {
@@ -286,19 +339,39 @@ impl Worker {
         Worker { job: job.clone(), source, current: None, answers: Vec::new() }
     }
 
-    /// [`Worker::turn`] for a helper. It cannot wait for a share of CPU time, so it leaves further parts to the request.
-    fn help(&mut self, payer: Option<&Arc<admission::Payer>>) -> bool {
-        match payer {
-            Some(payer) => (self.current.is_some() || !payer.is_held()) && payer.poll(|| self.turn()),
-            None => self.turn(),
+    /// Starts one more thread for the same scan. Its time is charged to the payer of the request.
+    fn spawn_helper(&self, permit: OwnedSemaphorePermit) -> JoinHandle<Answers> {
+        let mut helper = Worker::new(&self.job, self.source.fork());
+        let counter = DeadEntries::current();
+        let work = admission::charged(move || {
+            let job = helper.job.clone();
+            // An error of an interrupted expression ends its part like any other.
+            DeadEntries::within(counter, || {
+                watching(&|| (!job.needs(0)).then_some(Interrupt::Canceled), || helper.help());
+            });
+            drop(permit);
+            helper.answers
+        });
+        let env = self.job.helpers.env.clone();
+        self.job.helpers.env.spawn("scan-helper", async move { env.run_blocking(work).await })
+    }
+
+    /// Works until no part is left, other work needs the core, or the payer has used its share of CPU time.
+    fn help(&mut self) {
+        while (0..TURNS_PER_CHECK.get()).all(|_| self.turn()) {
+            admission::charge_so_far();
+            if is_held() || self.job.helpers.are_too_many() {
+                self.job.left.lock().extend(self.current.take());
+                return;
+            }
         }
     }
 
     /// Reads a few rows. Returns false if there is no more work.
     fn turn(&mut self) -> bool {
         let job = &*self.job;
-        let (part, pass) = match self.current.take() {
-            Some((part, _)) if !job.needs(part) => return false,
+        let (part, pass) = match self.current.take().or_else(|| job.take_left()) {
+            Some((part, _)) if !job.needs(part) => return true,
             Some((part, pass)) => (part, Ok(pass)),
             None => {
                 let Some(part) = job.claim() else { return false };
