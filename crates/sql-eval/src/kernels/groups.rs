@@ -132,7 +132,7 @@ impl GroupKernels {
             if *update == Update::InPlace {
                 continue;
             }
-            let totals = Totals::of(*update, *argument, rows, Some(found).filter(|_| count > 1));
+            let totals = Totals::of(*update, *argument, rows, (count > 1).then_some(found));
             let Some(totals) = totals else { return false };
             if !(0..count).all(|group| groups.state_mut(group, at).takes_total(totals.scale)) {
                 return false;

@@ -188,7 +188,8 @@ impl Team {
         if hired.is_empty() {
             return Ok(None);
         }
-        let rest = within_page(engine, source, request, pass, pass.span.clone()).map_err(|e| e.into_kv(group))?;
+        let rest =
+            within_page(engine, source, request, pass, pass.span.clone()).map_err(|e| e.into_kv(group))?;
         let threads = helpers.threads_max();
         let count = match keys_left(engine, request, &rest, keys).map_err(|e| e.into_kv(group))? {
             left if is_early && left.is_none_or(|left| left < alone) => return Ok(None),
