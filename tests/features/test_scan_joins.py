@@ -254,3 +254,10 @@ def test_a_join_that_repeats_texts_through_nodes_that_have_not_read_its_ranges(u
             first = Counter(c.execute(sql).fetchall())
             c.execute("SET enable_parallel_hash = off")
             assert first and first == Counter(c.execute(sql).fetchall())
+
+
+def test_few_keys_that_lie_far_apart_are_read_one_by_one(c):
+    sql = "SELECT count(*), sum(f.id) FROM facts f JOIN far d ON f.id = d.k"
+    c.execute("CREATE TABLE far (k int); INSERT INTO far VALUES (2), (5990), (90000), (NULL); ANALYZE far")
+    assert c.execute(sql).fetchone() == (2, 5992)
+    assert ("Total Rows Read: 6",) in c.execute("EXPLAIN ANALYZE " + sql).fetchall()

@@ -20,6 +20,8 @@ base::threshold! {
     /// A join with more keys than fit this size sends no filter to its scan. It would not fit the processor's cache,
     /// or a request.
     COLLECTED_BYTES_MAX: u64 = 4 << 20, Bytes "pushdown.key_filter_bytes", drawn 64..=(4 << 10);
+    /// A scan reads the few integer keys of a join one by one, if they are so far apart on average.
+    SPARSE_KEY_GAP: u64 = 4096, Count "pushdown.sparse_key_gap", drawn 0..=4;
 }
 
 /// The keys of a build side so far. They are collected even if its rows go to disk.
@@ -81,6 +83,7 @@ pub(super) fn have_no_effect<'e>(exprs: impl IntoIterator<Item = &'e Expr>) -> b
 }
 
 /// The parts of the spans between the least and the greatest value that filters allow in the first column of the key.
+/// If a filter has only a few values, which lie far apart, the parts between these are left out too.
 pub(super) fn narrow_spans(
     spans: Vec<Span>,
     layout: &RowLayout,
@@ -99,14 +102,29 @@ pub(super) fn narrow_spans(
     };
     let mut bound = KeyBounds::default();
     let of_first = filters.iter().filter(|filter| filter.column == first.ordinal as usize);
-    for (least, greatest) in of_first.filter_map(|filter| filter.keys.int_range()) {
+    for (least, greatest) in of_first.clone().filter_map(|filter| filter.keys.int_range()) {
         bound.lower.extend(end(least));
         bound.upper.extend(end(greatest));
     }
     if bound.lower.is_empty() {
         return Ok(spans);
     }
-    let allowed = bounds::spans(layout, &[bound], None, eval)?;
+    let is_sparse = |ints: &&[i64]| match ints {
+        [first, .., last] => last.abs_diff(*first) / ints.len() as u64 >= SPARSE_KEY_GAP.get(),
+        _ => false,
+    };
+    let only = |int: &i64| {
+        let mut own = bound.clone();
+        own.lower.extend(end(*int));
+        own.upper.extend(end(*int));
+        own
+    };
+    let parts: Vec<KeyBounds> = match of_first.filter_map(|filter| filter.keys.few_ints()).find(is_sparse) {
+        // With shards or buckets, each value could need a span in each of them.
+        Some(ints) if layout.shards.is_none() && layout.buckets.is_none() => ints.iter().map(only).collect(),
+        _ => vec![bound],
+    };
+    let allowed = bounds::spans(layout, &parts, None, eval)?;
     let mut narrowed = Vec::with_capacity(spans.len());
     for span in &spans {
         let first = allowed.partition_point(|part| part.end <= span.start);

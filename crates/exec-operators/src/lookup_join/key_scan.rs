@@ -183,15 +183,18 @@ impl KeyScan {
     ) -> Result<Option<Box<Matches>>> {
         let filters = scan.key_filters(&keys);
         let spans = narrow_spans(scan.scanned().spans(), scan.scanned(), &filters, &cx.eval())?;
-        let ([span], true) = (spans.as_slice(), keys.count() > 0) else { return Ok(None) };
-        let Some(read) = cx.tx.txn().begin_unrecorded(span) else { return Ok(None) };
+        let ends = spans.first().zip(spans.last()).filter(|_| keys.count() > 0);
+        let Some(span) = ends.map(|(first, last)| Span::new(first.start.clone(), last.end.clone())) else {
+            return Ok(None);
+        };
+        let Some(read) = cx.tx.txn().begin_unrecorded(&span) else { return Ok(None) };
         let (candidate, node) = (scan.candidate(&keys, &filters, is_continued), cx.node);
         if !node.key_scan_costs.choose(candidate) {
             return Ok(None);
         }
         let (count, started) = (keys.count() as u64, node.env.clock().monotonic());
         let mut matches = Box::new(Matches::new(scan.clone(), keys, read, cx));
-        let Some(examined) = scan.fill(&mut matches, (read, span.clone()), filters, cx).await? else {
+        let Some(examined) = scan.fill(&mut matches, (read, span), filters, cx).await? else {
             base::sometimes!("a scan for the keys of a join was dropped");
             node.key_scan_costs.note_dropped(candidate);
             return Ok(None);

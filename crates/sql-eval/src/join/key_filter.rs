@@ -14,14 +14,17 @@ use crate::kernels::Kind;
 const VALUES_PER_WORD: usize = 4;
 /// A small filter costs nothing, and with more words fewer other values pass.
 const WORDS_MIN: usize = 64;
+/// A filter lists its integers if it has at most so many.
+const LISTED_INTS_MAX: usize = 64;
 
 /// A set of values that may have further members. NULL is never one.
 #[derive(Debug)]
 pub struct KeyFilter {
     /// Their number is a power of two.
     words: Vec<u64>,
-    /// It is not sent.
+    /// These two are not sent.
     int_range: Option<(i64, i64)>,
+    ints: Vec<i64>,
 }
 
 /// Rows are needed only if this column passes the filter. Those that do not may be dropped, but need not be.
@@ -48,7 +51,7 @@ impl KeyFilter {
 
     /// `None` unless the number of words is a power of two.
     pub(crate) fn from_words(words: Vec<u64>) -> Option<KeyFilter> {
-        words.len().is_power_of_two().then_some(KeyFilter { words, int_range: None })
+        words.len().is_power_of_two().then_some(KeyFilter { words, int_range: None, ints: Vec::new() })
     }
 
     /// Its bits.
@@ -59,6 +62,11 @@ impl KeyFilter {
     /// The least and the greatest value, if there are values and all are integers.
     pub fn int_range(&self) -> Option<(i64, i64)> {
         self.int_range
+    }
+
+    /// All values in ascending order, if there are only a few and all are integers.
+    pub fn few_ints(&self) -> Option<&[i64]> {
+        (self.int_range.is_some() && self.ints.len() <= LISTED_INTS_MAX).then_some(self.ints.as_slice())
     }
 
     /// False if the value is certainly no member.
@@ -86,6 +94,8 @@ fn place(hash: u64, words: usize) -> (usize, u64) {
 pub struct KeyCollector {
     hashes: Vec<u64>,
     int_range: Option<(i64, i64)>,
+    /// The distinct integers in ascending order, up to the first one that is too many.
+    ints: Vec<i64>,
     has_other_types: bool,
 }
 
@@ -104,6 +114,11 @@ impl KeyCollector {
             Some(int) => {
                 let (least, greatest) = self.int_range.unwrap_or((int, int));
                 self.int_range = Some((least.min(int), greatest.max(int)));
+                if self.ints.len() <= LISTED_INTS_MAX
+                    && let Err(at) = self.ints.binary_search(&int)
+                {
+                    self.ints.insert(at, int);
+                }
             }
             None => self.has_other_types = true,
         }
@@ -126,7 +141,7 @@ impl KeyCollector {
             let (word, bits) = place(hash, count);
             words[word] |= bits;
         }
-        KeyFilter { words, int_range: self.int_range.filter(|_| !self.has_other_types) }
+        KeyFilter { words, int_range: self.int_range.filter(|_| !self.has_other_types), ints: self.ints }
     }
 }
 
@@ -141,6 +156,7 @@ mod tests {
         collector.add(&Datum::Null);
         let filter = collector.finish();
         assert_eq!(filter.int_range(), Some((0, 7 * 4095)));
+        assert_eq!(filter.few_ints(), None);
         assert!((0..4096).all(|n| filter.admits(&Datum::Int8(7 * n))));
         assert!(filter.admits(&Datum::Int2(14)) && !filter.admits(&Datum::Null));
         assert!((0..4096).filter(|n| filter.admits(&Datum::Int4(7 * n + 1))).count() < 100);
