@@ -68,6 +68,11 @@ impl Entry {
         self.others = self.others.max(other.others);
     }
 
+    /// Whether it says all that this read would add.
+    fn has(&self, read_ts: Timestamp, owner: Option<TxnId>) -> bool {
+        read_ts <= if owner.is_some() && owner == self.owner { self.top } else { self.others }
+    }
+
     fn floor(&self, writer: Option<TxnId>) -> Timestamp {
         if writer.is_some() && writer == self.owner { self.others } else { self.top }
     }
@@ -210,12 +215,27 @@ impl Points {
 
 impl Spans {
     fn add(&mut self, span: &Span, read_ts: Timestamp, owner: Option<TxnId>) {
-        if read_ts <= self.low_water || self.has(span, read_ts, owner) {
+        if read_ts <= self.low_water {
             return;
         }
         let entry = Entry::new(read_ts, owner);
+        // A short scan mostly reads a span again, or one that overlaps no other. One search tells that.
+        let last = self.segments.range_mut::<Key, _>(..&span.end).next_back();
+        match last.filter(|(_, (end, _))| *end > span.start) {
+            None => drop(self.segments.insert(span.start.clone(), (span.end.clone(), entry))),
+            Some((start, (end, old))) if *start == span.start && *end == span.end => old.merge(&entry),
+            Some((start, (end, old)))
+                if *start <= span.start && *end >= span.end && old.has(read_ts, owner) => {}
+            Some(_) => self.add_overlapping(span, entry),
+        }
+        if self.segments.len() > self.max {
+            self.shrink();
+        }
+    }
+
+    fn add_overlapping(&mut self, span: &Span, entry: Entry) {
         let overlapped = self.take_overlapping(span);
-        if overlapped.iter().all(|(_, _, old)| old.top <= read_ts) {
+        if overlapped.iter().all(|(_, _, old)| old.top <= entry.top) {
             // One entry for the whole span. It is coarser than necessary, but keeps the map small under full scans.
             let mut whole = entry;
             for (start, end, old) in overlapped {
@@ -241,17 +261,6 @@ impl Spans {
                 self.segments.insert(at, (span.end.clone(), entry));
             }
         }
-        if self.segments.len() > self.max {
-            self.shrink();
-        }
-    }
-
-    /// Whether one segment says all that this read would add.
-    fn has(&self, span: &Span, read_ts: Timestamp, owner: Option<TxnId>) -> bool {
-        self.segments.range::<Key, _>(..=&span.start).next_back().is_some_and(|(_, (end, entry))| {
-            let known = if owner.is_some() && owner == entry.owner { entry.top } else { entry.others };
-            span.end <= *end && read_ts <= known
-        })
     }
 
     /// Removes and returns every segment that overlaps the span.
