@@ -57,7 +57,7 @@ def test_a_report_follows_writes_schema_changes_and_its_snapshot(urls):
 @pytest.mark.parametrize("definitions, query", [
     (["CREATE TABLE t (id int PRIMARY KEY, n int, note text) PARTITION BY RANGE (id)",
       "CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (1000)", "CREATE TABLE high PARTITION OF t DEFAULT"], REPORT),
-    (["CREATE TABLE t (id int PRIMARY KEY, n int, note text) WITH (distribution_column = id, shards = 2)"], REPORT),
+    (["CREATE TABLE t (id int PRIMARY KEY, n int, note text) WITH (distribution_column = 'id', shard_count = 2)"], REPORT),
     (["CREATE TABLE t (id int PRIMARY KEY, n int, note text)", "CREATE INDEX ON t (n)", "SET enable_seqscan = off"],
      "SELECT sum(n) FROM t WHERE n >= 0"),
     (["CREATE TABLE t (id int PRIMARY KEY, n int, note text)"], "SELECT id, note FROM t WHERE ARRAY[n] <> '{3}'"),

@@ -182,7 +182,7 @@ pub struct StartOptions {
     #[arg(long, env = "HOLDFAST_MEMORY_BYTES", value_name = "BYTES", value_parser = byte_size::flag::<u64>)]
     #[serde(deserialize_with = "size")]
     pub memory_bytes: Option<u64>,
-    /// Memory for the block cache [default: a quarter of the container's limit, or an eighth below 4 GiB;
+    /// Memory for the block cache and the cache of columns [default: a quarter of the container's limit, or an eighth below 4 GiB;
     /// without a limit an eighth of the machine's memory].
     #[arg(long, env = "HOLDFAST_CACHE_BYTES", value_name = "BYTES", value_parser = byte_size::flag::<u64>)]
     #[serde(deserialize_with = "size")]
