@@ -75,6 +75,17 @@ fn the_blocks_of_a_replaced_file_leave_the_cache() {
 }
 
 #[test]
+fn the_block_cache_lends_at_most_half_of_its_memory() {
+    let dir = TempDir::new().unwrap();
+    let engine = open(dir.path(), &Options { cache_bytes: 8 << 20, ..Options::default() }).unwrap().data;
+    let size_after = |lent_bytes| {
+        engine.lend_cache(lent_bytes);
+        engine.stats().block_cache_bytes_max
+    };
+    assert_eq!([1 << 20, 6 << 20, 0].map(size_after), [7 << 20, 4 << 20, 8 << 20]);
+}
+
+#[test]
 fn deletions_of_spans_do_not_pile_up_in_the_memtable() {
     let dir = TempDir::new().unwrap();
     let engine = open(dir.path(), &Options::default()).unwrap().data;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::env::Rng;
+use base::metrics::Registry;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use storage::conformance::{self, Harness};
@@ -12,6 +13,7 @@ use storage::fault::{Call, FaultEngine};
 use storage::keys::{intent_key, mvcc_prefix, version_key};
 use storage::mvcc::write::put_version;
 use storage::sorted::Sorted;
+use storage::stripes::{Content, Filling, Stretch, StripeLimits};
 use storage::{
     CursorOptions, Engine, EngineStats, HeadCache, Health, MemEngine, Result, Snapshot, Space, WriteBatch,
 };
@@ -154,6 +156,52 @@ fn look(snapshot: &Arc<dyn Snapshot>, rng: &Rng) {
         intent.map(|(_, value)| value),
         "{key:?}"
     );
+}
+
+/// Scans one key with a stripe that caches its entries. Returns whether they have come from the stripe.
+fn look_at_stripe(snapshot: &Arc<dyn Snapshot>, key: &[u8]) -> bool {
+    let (stripes, span) = (snapshot.stripes().unwrap(), Span::point(Key::from(key)));
+    let expected = entries(snapshot, CursorOptions::default(), key, usize::MAX);
+    match stripes.next(&span, Timestamp::ZERO, 1, &|_| true) {
+        Stretch::Cached { contents, .. } => {
+            assert_eq!(contents[0].downcast_ref::<Entries>(), Some(&expected), "{key:?}");
+            return true;
+        }
+        Stretch::Fill { .. } => {
+            let content = Some((Arc::new(expected) as Content, 100));
+            stripes.store(
+                Filling { span: span.clone(), is_small: false, content, read_ts: Timestamp::ZERO },
+                &span,
+            );
+        }
+        Stretch::Plain(_) => stripes.note(&span),
+    }
+    false
+}
+
+#[test]
+fn cc2_a_stripe_has_what_its_snapshot_holds_while_others_write() {
+    for seed in 0..20 {
+        let limits = StripeLimits::new(1 << 20, &Registry::default());
+        let engine = HeadCache::with_stripes(Arc::new(Delayed(MemEngine::new())), CACHE_BYTES, limits);
+        std::thread::scope(|scope| {
+            for thread in 0..4 {
+                let engine = &engine;
+                scope.spawn(move || {
+                    let rng = Rng::new(seed * 100 + thread);
+                    for _ in 0..100 {
+                        write_something(engine, &rng);
+                        let key = user_key(&rng);
+                        for _ in 0..4 {
+                            look_at_stripe(&engine.snapshot().unwrap(), &key);
+                        }
+                    }
+                });
+            }
+        });
+        let key = user_key(&Rng::new(seed));
+        assert!([(); 3].map(|()| look_at_stripe(&engine.snapshot().unwrap(), &key))[2], "seed {seed}");
+    }
 }
 
 #[test]
