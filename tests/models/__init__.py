@@ -1,0 +1,1 @@
+"""Small models of protocols, whose states are all visited."""
