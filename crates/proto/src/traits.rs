@@ -278,6 +278,9 @@ pub struct RangeStatus {
     pub localities: Vec<String>,
 }
 
+/// For each range, the followers that serve reads of the present. A range is missing if that is not known.
+pub type LeaseHolders = std::collections::BTreeMap<RangeId, Vec<NodeId>>;
+
 /// A change of a range that a node decided on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RangeEvent {
@@ -348,6 +351,11 @@ pub trait RangeAdmin: Send + Sync + 'static {
 
     /// The ranges that overlap this span, in key order.
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>>;
+
+    /// The followers of these ranges that hold a replica lease on keys of these spans. Empty if there are no nodes.
+    fn lease_holders<'a>(&'a self, _ranges: &'a [RangeStatus], _spans: &'a [Span]) -> BoxFuture<'a, LeaseHolders> {
+        Box::pin(std::future::ready(LeaseHolders::new()))
+    }
 
     /// Measures spans, with a few messages to each node however many spans there are.
     fn sizes<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, Result<SpanSizes, KvError>>;

@@ -22,6 +22,7 @@ pub mod gateways;
 pub mod inspection;
 mod job_peers;
 pub(crate) mod leaders;
+mod lease_holders;
 mod limited_calls;
 pub mod measurement;
 pub mod notifications;

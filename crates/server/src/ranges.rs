@@ -233,6 +233,10 @@ impl RangeAdmin for Ranges {
         Box::pin(self.statuses.all_with_unflushed(span))
     }
 
+    fn lease_holders<'a>(&'a self, ranges: &'a [RangeStatus], spans: &'a [Span]) -> BoxFuture<'a, proto::LeaseHolders> {
+        Box::pin(self.statuses.lease_holders(ranges, spans))
+    }
+
     fn sizes<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, Result<SpanSizes, KvError>> {
         Box::pin(self.statuses.sizes(spans))
     }

@@ -130,6 +130,10 @@ fn replicas(visit: &Visit<'_>, range: &RangeStatus) -> Html {
     )
 }
 
+fn node_list(nodes: &[NodeId]) -> String {
+    nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join(", ")
+}
+
 /// The id of a range, and that of its Raft group if it shares one.
 fn name(range: &proto::RangeDescriptor) -> Html {
     match range.is_grouped() {
@@ -162,6 +166,8 @@ pub async fn all(visit: &Visit<'_>) -> Html {
     let modes = choices(query, "mode", [("", counted("all", found.len()))].into_iter().chain(modes));
     found.retain(|range| ["", range.mode.name()].contains(&query.get("mode")));
     let (shown, pages) = paged(query, &found);
+    let asked: Vec<RangeStatus> = shown.iter().copied().cloned().collect();
+    let holders = visit.parts().ranges.lease_holders(&asked, &[Span::all()]).await;
     let rows = shown.iter().map(|range| {
         [
             name(&range.descriptor),
@@ -169,6 +175,7 @@ pub async fn all(visit: &Visit<'_>) -> Html {
             contents(visit, &names, &range.descriptor.span),
             replicas(visit, range),
             optional(range.leaseholder.map(|node| node.0)),
+            optional(holders.get(&range.descriptor.range_id()).map(|nodes| node_list(nodes))),
             text(units::bytes(range.bytes)),
             optional(range.load.as_ref().map(|load| units::rate(load.requests))),
         ]
@@ -179,6 +186,7 @@ pub async fn all(visit: &Visit<'_>) -> Html {
         Long("Tables and keys"),
         Word("Replicas"),
         Number("Leaseholder"),
+        Word("Also read at"),
         Number("Size"),
         Number("Requests/s"),
     ];
@@ -192,7 +200,8 @@ pub async fn all(visit: &Visit<'_>) -> Html {
         pages,
         note(
             "target: all replicas serve. recovery: a replica is missing or catches up. \
-             degraded: a replica is unreachable or does not keep up. floor: there is no leaseholder."
+             degraded: a replica is unreachable or does not keep up. floor: there is no leaseholder. \
+             Also read at: the followers that hold a replica lease on some keys of the range."
         )
     )
 }

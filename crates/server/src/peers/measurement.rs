@@ -1,6 +1,7 @@
 //! [`Measurement`]: questions to other nodes about sizes, counters and locks, for the views of statistics.
 
-use base::{GroupId, RangeId, Span, Timestamp};
+use base::version::Version;
+use base::{GroupId, NodeId, RangeId, Span, Timestamp};
 use exec::blocking::NodeLocks;
 use exec::id_registry::IdStatus;
 use exec::plan_pins::OutlineAnswer;
@@ -51,4 +52,7 @@ calls! {
     /// The outline of a plan that it knows.
     Outline outline(database: u32, query_id: u64, plan_id: u64) -> OutlineAnswer
         => node.sql()?.outline_here(database, query_id, plan_id).await;
+    /// For each of these parts of ranges that the node leads, the followers with a replica lease on some of its keys.
+    LeaseHolders lease_holders(parts: Vec<(GroupId, Vec<Span>)>) -> Vec<Vec<NodeId>> [since Version::RELEASE_0_6]
+        => super::lease_holders::find_here(node.store(), &parts);
 }

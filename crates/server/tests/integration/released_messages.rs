@@ -185,7 +185,10 @@ fn each_call_without_a_version_is_released() {
         ],
     );
     has_variants::<server::peers::inspection::Inspection>(&text, &["RetiredStatements"]);
-    has_variants::<server::peers::measurement::Measurement>(&text, &["RetiredCounters", "RetiredWriters"]);
+    has_variants::<server::peers::measurement::Measurement>(
+        &text,
+        &["LeaseHolders", "RetiredCounters", "RetiredWriters"],
+    );
 }
 
 #[test]

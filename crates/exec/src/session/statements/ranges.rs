@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use base::{Key, Span};
+use base::{Key, NodeId, Span};
 use catalog::{Place, ShardGroup};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result, Type};
@@ -15,7 +15,7 @@ use exec_state::basics::table_key::pretty;
 use exec_state::basics::time::to_postgres;
 use exec_state::node::regions;
 use exec_state::services::job_rows::int8;
-use proto::{RangeLoad, RangeStatus};
+use proto::{LeaseHolders, RangeLoad, RangeStatus};
 use sql::Statement;
 use sql::statement::RangesOf;
 use sql_eval::{EvalContext, Expr};
@@ -24,7 +24,7 @@ use crate::session::Session;
 
 const SPLIT_COLUMNS: [(&str, Type); 2] = [("key", Type::Bytea), ("pretty", Type::Text)];
 const ZONE_COLUMNS: [(&str, Type); 2] = [("target", Type::Text), ("raw_config_sql", Type::Text)];
-const RANGE_COLUMNS: [(&str, Type); 14] = [
+const RANGE_COLUMNS: [(&str, Type); 15] = [
     ("range_id", Type::Int8),
     ("start_key", Type::Text),
     ("end_key", Type::Text),
@@ -39,6 +39,7 @@ const RANGE_COLUMNS: [(&str, Type); 14] = [
     ("not_split", Type::Text),
     ("non_voters", Type::Text),
     ("raft_group", Type::Int8),
+    ("replica_leases", Type::Text),
 ];
 /// How many of them are shown without WITH DETAILS. Programs rely on this number.
 const PLAIN_RANGE_COLUMNS: usize = 12;
@@ -90,6 +91,12 @@ fn cut_shards(ranges: &[RangeStatus]) -> Vec<Key> {
     let mut shards: Vec<Key> = ranges.iter().filter_map(|range| cut(&range.descriptor.span.start)).collect();
     shards.dedup();
     shards
+}
+
+/// Such as `{1,2,3}`.
+fn node_list(nodes: impl Iterator<Item = NodeId>) -> Datum {
+    let ids: Vec<String> = nodes.map(|node| node.0.to_string()).collect();
+    Datum::text(format!("{{{}}}", ids.join(",")))
 }
 
 /// The splits that one statement runs at once.
@@ -205,8 +212,9 @@ impl Session {
         let state = self.statement_state(Arc::default())?;
         let catalog = self.session_catalog();
         let mut ranges: Vec<RangeStatus> = Vec::new();
-        for span in of.map_or_else(|| vec![Span::all()], spans_of) {
-            ranges.extend(self.node.ranges.statuses(&span).await.map_err(|error| from_kv(&error))?);
+        let spans = of.map_or_else(|| vec![Span::all()], spans_of);
+        for span in &spans {
+            ranges.extend(self.node.ranges.statuses(span).await.map_err(|error| from_kv(&error))?);
         }
         ranges.dedup_by_key(|range| range.descriptor.range_id());
         if let Some((first, others)) = cut_shards(&ranges).split_first() {
@@ -226,13 +234,11 @@ impl Session {
             ranges.sort_by(|a, b| requests(b).total_cmp(&requests(a)));
         }
         let width = if details { RANGE_COLUMNS.len() } else { PLAIN_RANGE_COLUMNS };
+        let holders =
+            if details { self.node.ranges.lease_holders(&ranges, &spans).await } else { LeaseHolders::new() };
         let mut rows = Batch::new(width);
         for range in ranges {
             let show = |key: &Key| Datum::text(pretty(key, &catalog, &state.session.format));
-            // Only voters count here: a learner that is still catching up does not protect the data yet.
-            let replicas: Vec<String> = range.descriptor.voters().map(|node| node.0.to_string()).collect();
-            let non_voters: Vec<String> =
-                range.descriptor.non_voters().map(|node| node.0.to_string()).collect();
             let rate = |of: fn(&RangeLoad) -> f64| {
                 let rounded = |load: &RangeLoad| Datum::Float8((of(load) * 10.0).round() / 10.0);
                 range.load.as_ref().map_or(Datum::Null, rounded)
@@ -244,7 +250,8 @@ impl Session {
                 int8(range.descriptor.range_id().0),
                 show(&range.descriptor.span.start),
                 show(&range.descriptor.span.end),
-                Datum::text(format!("{{{}}}", replicas.join(","))),
+                // Only voters count here: a learner that is still catching up does not protect the data yet.
+                node_list(range.descriptor.voters()),
                 range.leaseholder.map_or(Datum::Null, |node| int8(node.0)),
                 Datum::text(range.mode.name()),
                 int8(range.bytes),
@@ -257,8 +264,9 @@ impl Session {
                     .as_ref()
                     .and_then(|load| load.not_split.as_deref())
                     .map_or(Datum::Null, Datum::text),
-                Datum::text(format!("{{{}}}", non_voters.join(","))),
+                node_list(range.descriptor.non_voters()),
                 int8(range.descriptor.id.0),
+                holders.get(&range.descriptor.range_id()).map_or(Datum::Null, |nodes| node_list(nodes.iter().copied())),
             ];
             rows.push(row.into_iter().take(width));
         }
