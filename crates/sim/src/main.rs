@@ -118,7 +118,10 @@ struct Options {
     many_splits: bool,
     /// When Raft groups join, and ranges leave them. By default `forced`, but `by-load` in the runs with one check.
     #[arg(long, value_name = "WHEN", overrides_with = "raft_groups")]
-    raft_groups: Option<thresholds::RaftGroups>,
+    raft_groups: Option<thresholds::Changes>,
+    /// When near followers get and lose replica leases. The default is as for `--raft-groups`.
+    #[arg(long, value_name = "WHEN", overrides_with = "replica_leases")]
+    replica_leases: Option<thresholds::Changes>,
     /// Give all thresholds their defaults, as `--original` does. Otherwise runs with a fast network draw them.
     #[arg(long)]
     default_thresholds: bool,
@@ -193,9 +196,10 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     }
     if options.list_planted {
-        // A drawn threshold can turn off the path that has the bug, and so can a commit in one Raft group.
-        planted::all()
-            .for_each(|(name, options)| println!("{name} --default-thresholds --raft-groups off {options}"));
+        // A drawn threshold can turn off the path that has the bug, and so can a commit in one Raft group, or a read at a
+        // follower.
+        let plain = "--default-thresholds --raft-groups off --replica-leases off";
+        planted::all().for_each(|(name, options)| println!("{name} {plain} {options}"));
         return ExitCode::SUCCESS;
     }
     if options.list_outages {

@@ -17,10 +17,10 @@ const LATENCY_MAX: Duration = Duration::from_millis(10);
 /// nodes alone would fill the log of the system's range.
 const SLOW_QUORUM_PINS: &str = "raft.entries_in_flight=default,raft.entry_bytes=default";
 
-/// When Raft groups change.
+/// When Raft groups change, or when replica leases do.
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum RaftGroups {
-    /// Never, as before release 0.5.0.
+pub enum Changes {
+    /// Never.
     Off,
     /// As in a real cluster.
     ByLoad,
@@ -28,11 +28,30 @@ pub enum RaftGroups {
     Forced,
 }
 
-impl RaftGroups {
-    fn of(options: &Options) -> RaftGroups {
-        let usual = if options.has_one_check() { RaftGroups::ByLoad } else { RaftGroups::Forced };
-        options.raft_groups.unwrap_or(if options.original { RaftGroups::Off } else { usual })
-    }
+/// What changes by load in a real cluster.
+struct Mechanism {
+    changes: Changes,
+    /// The threshold that turns it off.
+    setting: &'static str,
+    /// The pins that make it work whatever the load is.
+    forced: &'static str,
+}
+
+fn mechanisms(options: &Options) -> [Mechanism; 2] {
+    let usual = if options.has_one_check() { Changes::ByLoad } else { Changes::Forced };
+    let usual = if options.original { Changes::Off } else { usual };
+    [
+        Mechanism {
+            changes: options.raft_groups.unwrap_or(usual),
+            setting: "kv.raft_groups.enabled",
+            forced: "test.forced_regrouping=1",
+        },
+        Mechanism {
+            changes: options.replica_leases.unwrap_or(usual),
+            setting: "kv.replica_leases.enabled",
+            forced: "test.forced_replica_leases=1,test.forced_marks=1",
+        },
+    ]
 }
 
 static ARE_DRAWN: AtomicBool = AtomicBool::new(false);
@@ -45,12 +64,14 @@ pub fn draw(options: &Options) -> Result<(), DrawError> {
     apply(options, true)
 }
 
-/// Lets the Raft groups come to rest. While they change all the time, some replica is always on its way.
+/// Lets Raft groups and replica leases come to rest. While they change all the time, some replica is always on its way,
+/// and a sick holder delays writes again and again.
 ///
 /// # Errors
 /// As for [`draw`].
-pub fn end_forced_regrouping(options: &Options) -> Result<(), DrawError> {
-    if RaftGroups::of(options) == RaftGroups::Forced { apply(options, false) } else { Ok(()) }
+pub fn end_forced_changes(options: &Options) -> Result<(), DrawError> {
+    let is_forced = mechanisms(options).iter().any(|it| it.changes == Changes::Forced);
+    if is_forced { apply(options, false) } else { Ok(()) }
 }
 
 fn apply(options: &Options, is_forced: bool) -> Result<(), DrawError> {
@@ -63,17 +84,12 @@ fn apply(options: &Options, is_forced: bool) -> Result<(), DrawError> {
     let has_slow_quorum =
         named.or(Outage::after_clients(options)).is_some_and(|outage| outage.has_slow_quorum);
     let pins = if has_slow_quorum { format!("{SLOW_QUORUM_PINS},{pins}") } else { pins };
-    let pins = match RaftGroups::of(options) {
-        RaftGroups::Off => format!("kv.raft_groups.enabled=0,{pins}"),
-        RaftGroups::ByLoad => pins,
-        RaftGroups::Forced => format!("test.forced_regrouping={},{pins}", u8::from(is_forced)),
-    };
-    // Few queries of a run are long enough to read at a follower.
-    let pins = if options.original || options.has_one_check() {
-        pins
-    } else {
-        format!("test.forced_marks=1,{pins}")
-    };
+    let pins = mechanisms(options).iter().fold(pins, |pins, it| match it.changes {
+        Changes::Off => format!("{}=0,{pins}", it.setting),
+        Changes::ByLoad => pins,
+        Changes::Forced if is_forced => format!("{},{pins}", it.forced),
+        Changes::Forced => format!("{},{pins}", it.forced.replace("=1", "=0")),
+    });
     Draw { seed: are_drawn.then_some(options.seed), pins }.apply()
 }
 

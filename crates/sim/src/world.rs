@@ -171,7 +171,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     while shared.phase.get() != Phase::Over {
         step(&mut cluster)?;
     }
-    thresholds::end_forced_regrouping(options).map_err(|error| error.to_string())?;
+    thresholds::end_forced_changes(options).map_err(|error| error.to_string())?;
     invariants::tiling(&cluster.disks())?;
     if has_builds {
         cluster.leftovers.ask();
