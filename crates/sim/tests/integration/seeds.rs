@@ -2,6 +2,8 @@
 
 use std::process::{Command, Output};
 
+const NEAR_READ: &str = "a near follower served a read of the present";
+
 pub(crate) fn simulate(seed: &str, rest: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_sim")).args(["--seed", seed]).args(rest).output().expect("the simulator")
 }
@@ -74,6 +76,28 @@ fn ra6_reads_across_shards_succeed() {
 fn ranges_join_and_leave_raft_groups_under_faults() {
     let options = vec!["--workloads", "bank,append,export", "--faults", "hand-over,power"];
     all_succeed(std::iter::once(("1".to_owned(), options)));
+}
+
+/// A run in which no follower serves a read would succeed too.
+#[test]
+fn followers_serve_reads_while_their_leases_come_and_go() {
+    let reached = |options: &str| {
+        let options: Vec<&str> = options.split(' ').collect();
+        let done = simulate("1", &[&["--workloads", "pages", "--until", "20000"], &options[..]].concat());
+        let output = String::from_utf8_lossy(&done.stdout).into_owned();
+        assert!(done.status.success(), "{output}");
+        output
+    };
+    let forced = reached("--faults hand-over,isolation");
+    for state in [
+        NEAR_READ,
+        "an index stopped being leased",
+        "a holder returned its lease",
+        "a follower served a read under a mark",
+    ] {
+        assert!(forced.contains(state), "never reached: {state}\n{forced}");
+    }
+    assert!(reached("--faults clock-jump --replica-leases by-load --default-thresholds").contains(NEAR_READ));
 }
 
 /// Seed 2 has clocks that differ by up to a second, and seed 12 begins at the version of the last release.
