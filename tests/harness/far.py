@@ -8,6 +8,8 @@ import psycopg
 from . import Cluster, Node, eventually, psql
 
 LEVELS = ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED"]
+# In the environment of nodes: followers get a replica lease on all that they read, however often it is written.
+ALWAYS_LEASED = {"HOLDFAST_TEST_THRESHOLDS": "*=default,test.forced_replica_leases=2", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}
 
 
 @contextlib.contextmanager
@@ -37,6 +39,18 @@ def session_at(url: str, level: str = "READ COMMITTED") -> psycopg.Connection:
     if level != "default":
         session.execute(f"SET isolation_levels = 'postgresql'; SET default_transaction_isolation = '{level}'")
     return session
+
+
+def await_leases(urls: Sequence[str], tables: Sequence[str]) -> None:
+    """Reads these tables through each URL, until no node asks another one for them."""
+    with contextlib.ExitStack() as stack:
+        sessions = [stack.enter_context(psycopg.connect(url, autocommit=True)) for url in urls]
+
+        def are_local() -> bool:
+            plans = [session.execute(f"EXPLAIN (ANALYZE, FORMAT JSON) TABLE {table}").fetchall()[0][0][0] for session in sessions for table in tables]
+            return not any("Total Remote Reads" in plan for plan in plans)
+
+        eventually(are_local, what=f"replica leases on {', '.join(tables)}")
 
 
 def await_waiter(url: str) -> None:

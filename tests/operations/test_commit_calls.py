@@ -29,6 +29,7 @@ def nodes():
     with harness.cluster(3, localities=["zone=a", "zone=b", "zone=c"]) as started:
         # A commit within one Raft group is like one in a single range.
         started.keep_raft_groups_apart()
+        started.keep_reads_at_leaseholders()
         started.await_replicas()
         leader = started.pin_leases()
         leader.sql("CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL)")

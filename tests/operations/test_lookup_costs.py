@@ -12,6 +12,7 @@ def nodes():
     """Nodes of its own, because it counts their calls."""
     with harness.cluster(3) as started:
         started.await_replicas()
+        started.keep_reads_at_leaseholders()
         yield started
 
 

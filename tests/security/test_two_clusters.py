@@ -105,6 +105,7 @@ OF_RELATION = [
     "UPDATE {relation} SET id = NULL WHERE id = 1",
     "DELETE FROM {relation} RETURNING *",
     "SHOW RANGES FROM TABLE {relation}",
+    "SHOW RANGES FROM TABLE {relation} WITH DETAILS",
 ]
 OF_COLUMN = [
     "SELECT count(*) FROM {relation} WHERE {column} <= {guess}",

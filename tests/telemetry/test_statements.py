@@ -27,6 +27,7 @@ class Observed:
              "-c", "INSERT INTO t SELECT generate_series(1, 9), ''")
         # Otherwise leaders move after a split.
         nodes.pin_leases()
+        nodes.keep_reads_at_leaseholders()
 
     def leaseholder(self):
         with psycopg.connect(self.nodes[0].url(), row_factory=dict_row) as c:

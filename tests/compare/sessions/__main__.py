@@ -16,6 +16,7 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 import harness
+from harness.far import ALWAYS_LEASED
 from harness.postgres import postgres_18, temporary_postgres
 
 from ..database import new_database
@@ -27,8 +28,9 @@ from .shrink import shrink
 
 
 @contextlib.contextmanager
-def databases(postgres: str, nodes: list[str], name: str) -> Iterator[dict[bool, Servers]]:
-    """The databases of one job: for schemas without regions, and with them. Without nodes, PostgreSQL is on both sides."""
+def databases(postgres: str, nodes: list[str], name: str, followers: bool) -> Iterator[dict[bool, Servers]]:
+    """The databases of one job: for schemas without regions, and with them unless `followers` serve the reads. Without nodes,
+    PostgreSQL is on both sides."""
     with contextlib.ExitStack() as stack:
 
         def server(urls: list[str], name: str, is_holdfast: bool, has_regions: bool = False) -> Server:
@@ -37,11 +39,13 @@ def databases(postgres: str, nodes: list[str], name: str) -> Iterator[dict[bool,
                 with psycopg.connect(url, autocommit=True) as session:
                     session.execute(f"ALTER DATABASE {name} PRIMARY REGION {REGIONS[0]}"
                                     + "".join(f"; ALTER DATABASE {name} ADD REGION {region}" for region in REGIONS[1:]))
-            return stack.enter_context(contextlib.closing(Server([make_conninfo(url, dbname=name) for url in urls], is_holdfast)))
+            urls = [make_conninfo(url, dbname=name) for url in urls]
+            return stack.enter_context(contextlib.closing(Server(urls, is_holdfast, awaits_leases=is_holdfast and followers)))
 
         theirs = server([postgres], name, False)
         if nodes:
-            yield {regions: Servers(server(nodes, f"{name}_{int(regions)}", True, regions), theirs) for regions in (False, True)}
+            kinds = [False] if followers else [False, True]
+            yield {regions: Servers(server(nodes, f"{name}_{int(regions)}", True, regions), theirs) for regions in kinds}
         else:
             yield dict.fromkeys((False, True), Servers(server([postgres], f"{name}_self", False), theirs))
 
@@ -55,7 +59,10 @@ def search(jobs: list[dict[bool, Servers]], seeds: range, seconds: float, shrink
         found = []
         for seed in (seed for first in schemas for seed in range(first, first + SEEDS_PER_SCHEMA) if seed in seeds):
             drawn = schedule(seed)
-            servers = job[drawn.schema.has_regions()]
+            servers = job.get(drawn.schema.has_regions())
+            if not servers:
+                found.append("not played, because they need regions")
+                continue
             verdict = servers.compare(drawn)
             if isinstance(verdict, Difference):
                 print(f"Seed {seed} differs.\n{shrink(servers, verdict) if shrinks else verdict}\n", flush=True)
@@ -81,6 +88,7 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="plays N schedules at a time, each in its own database")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="the seed of the first schedule")
     parser.add_argument("--no-shrink", action="store_true", help="prints schedules that differ as they are")
+    parser.add_argument("--followers", action="store_true", help="uses nodes without regions, whose followers hold leases on the tables")
     parser.add_argument("--self-check", action="store_true", help="compares PostgreSQL with itself, to test new statements")
     options = parser.parse_args()
     if not options.self_check and not os.environ.get("HOLDFAST_BIN"):
@@ -91,11 +99,16 @@ def main() -> int:
             if session.info.server_version < 180000:
                 parser.error("--postgres needs PostgreSQL 18")
         urls = []
-        if not options.self_check:
+        if options.followers and not options.self_check:
+            nodes = stack.enter_context(harness.cluster(len(REGIONS), env=ALWAYS_LEASED))
+            nodes.await_replicas()
+            urls = nodes.urls()
+        elif not options.self_check:
             nodes = stack.enter_context(harness.cluster(len(REGIONS), regions=REGIONS))
             harness.eventually(lambda: len(nodes[0].sql("SHOW REGIONS")) == len(REGIONS))
             urls = nodes.urls()
-        jobs = [stack.enter_context(databases(postgres, urls, f"holdfast_sessions_{os.getpid()}_{job}")) for job in range(options.jobs)]
+        jobs = [stack.enter_context(databases(postgres, urls, f"holdfast_sessions_{os.getpid()}_{job}", options.followers))
+                for job in range(options.jobs)]
         seeds = range(options.seed, options.seed + (options.schedules or 1 << 32))
         return 1 if search(jobs, seeds, math.inf if options.schedules else options.minutes * 60, not options.no_shrink) else 0
 

@@ -7,10 +7,11 @@ from typing import Any
 import psycopg
 from psycopg.pq import TransactionStatus
 
+from harness.far import await_leases
 from locks.schedule import PATIENCE_SECONDS, STABLE_SECONDS, Client, has_circle
 
 from .generate import SESSIONS, Schedule, Step
-from .schema import FINAL_QUERIES, FUNCTION, TEARDOWN, Schema
+from .schema import FINAL_QUERIES, FUNCTION, TABLES, TEARDOWN, Schema
 
 # It has the same answer on PostgreSQL, which lacks these settings.
 SETTINGS = ("SELECT count(set_config(name, wanted, false)) >= 0 FROM pg_settings JOIN (VALUES ('compatibility', 'postgresql-18'), "
@@ -55,8 +56,8 @@ class Server:
     needs others.
     """
 
-    def __init__(self, urls: list[str], is_holdfast: bool) -> None:
-        self.urls, self.is_holdfast = urls, is_holdfast
+    def __init__(self, urls: list[str], is_holdfast: bool, awaits_leases: bool = False) -> None:
+        self.urls, self.is_holdfast, self.awaits_leases = urls, is_holdfast, awaits_leases
         self.watcher = psycopg.connect(urls[0], autocommit=True, prepare_threshold=None)
         self.watcher.execute(FUNCTION)
         self.clients: dict[str, Client] = {}
@@ -85,6 +86,8 @@ class Server:
         self.watcher.execute("; ".join(emptying))
         self.watcher.execute("; ".join(schedule.schema.rows()))
         self.schema = schedule.schema
+        if self.awaits_leases:
+            await_leases(self.urls, TABLES)
         if not self.clients:
             self.connect()
         for client in self.clients.values():
