@@ -45,7 +45,7 @@ pub use records::*;
 pub use roster::{IdleReport, RollCall, RosterCursor, RosterEntry, RosterPage};
 pub use span_set::SpanSet;
 pub use traits::{
-    BoxFuture, ClusterView, KvSender, LeaseHolders, LocalRead, Notification, Partition, Piece, Place, RangeAdmin,
-    RangeEvent, RangeLoad, RangeMode, RangeSender, RangeStatus, RowLockStatus, SHORT_SCAN_KEYS,
+    BoxFuture, ClusterView, KvSender, LeaseHolders, LocalRead, Notification, Partition, Piece, Place,
+    RangeAdmin, RangeEvent, RangeLoad, RangeMode, RangeSender, RangeStatus, RowLockStatus, SHORT_SCAN_KEYS,
     SessionSignal, SessionStatus, SpanSizes, WouldWait,
 };

@@ -353,7 +353,11 @@ pub trait RangeAdmin: Send + Sync + 'static {
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>>;
 
     /// The followers of these ranges that hold a replica lease on keys of these spans. Empty if there are no nodes.
-    fn lease_holders<'a>(&'a self, _ranges: &'a [RangeStatus], _spans: &'a [Span]) -> BoxFuture<'a, LeaseHolders> {
+    fn lease_holders<'a>(
+        &'a self,
+        _ranges: &'a [RangeStatus],
+        _spans: &'a [Span],
+    ) -> BoxFuture<'a, LeaseHolders> {
         Box::pin(std::future::ready(LeaseHolders::new()))
     }
 

@@ -233,7 +233,11 @@ impl RangeAdmin for Ranges {
         Box::pin(self.statuses.all_with_unflushed(span))
     }
 
-    fn lease_holders<'a>(&'a self, ranges: &'a [RangeStatus], spans: &'a [Span]) -> BoxFuture<'a, proto::LeaseHolders> {
+    fn lease_holders<'a>(
+        &'a self,
+        ranges: &'a [RangeStatus],
+        spans: &'a [Span],
+    ) -> BoxFuture<'a, proto::LeaseHolders> {
         Box::pin(self.statuses.lease_holders(ranges, spans))
     }
 

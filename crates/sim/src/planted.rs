@@ -75,20 +75,54 @@ const BUGS: &[(&str, &str, fn())] = &[
         "--faults hand-over --workloads register,region-tables --regions 1",
         || range(range::planted::Bug::TransferKeepsReplicaLeases),
     ),
-    ("near-write-unannounced", "--replica-leases forced --workloads pages --faults clock-jump", || { range(range::planted::Bug::WriteUnannounced) }),
-    ("near-write-below-reads", "--replica-leases forced --workloads pages --faults clock-jump", || { range(range::planted::Bug::WriteBelowReplicaReads) }),
-    ("near-lease-never-ends", "--replica-leases forced --workloads pages --faults isolation", || { range(range::planted::Bug::ReplicaLeaseNeverEnds) }),
-    ("transfer-keeps-near-leases", "--replica-leases forced --workloads pages --faults hand-over", || { range(range::planted::Bug::TransferKeepsReplicaLeases) }),
-    ("lease-ends-without-offset", "--replica-leases forced --workloads pages --faults isolation --max-offset 2500", || { range(range::planted::Bug::LeaseEndsWithoutOffset) }),
-    ("index-leaves-unannounced", "--replica-leases forced --workloads pages --faults clock-jump", || { range(range::planted::Bug::IndexLeavesUnannounced) }),
-    ("late-grant-unlists", "--replica-leases forced --workloads pages --faults lost-answers --fault-gap 400", || { range(range::planted::Bug::LateGrantUnlists) }),
-    ("unlisted-before-applied", "--replica-leases forced --workloads pages --faults slow-apply", || { range(range::planted::Bug::UnlistedBeforeApplied) }),
-    ("applied-state-outlives-change", "--replica-leases forced --workloads pages --faults hand-over --many-splits", || { range(range::planted::Bug::AppliedStateOutlivesChange) }),
-    ("index-leased-over-writes", "--replica-leases forced --workloads pages --faults slow-disk", || { range(range::planted::Bug::IndexLeasedOverWrites) }),
-    ("spans-count-before-applied", "--replica-leases forced --workloads pages --faults slow-apply", || { range(range::planted::Bug::SpansCountBeforeApplied) }),
-    ("return-forgets-reads", "--replica-leases forced --workloads pages --faults restart", || { range(range::planted::Bug::ReturnForgetsReads) }),
-    ("mark-is-no-read", "--pin test.forced_marks=1 --workloads pages --faults slow-disk", || { range(range::planted::Bug::MarkIsNoRead) }),
-    ("read-before-mark-applied", "--pin test.forced_marks=1 --workloads pages --faults slow-apply", || { replica::plant(replica::Bug::ReadBeforeMarkApplied) }),
+    ("near-write-unannounced", "--replica-leases forced --workloads pages --faults clock-jump", || {
+        range(range::planted::Bug::WriteUnannounced)
+    }),
+    ("near-write-below-reads", "--replica-leases forced --workloads pages --faults clock-jump", || {
+        range(range::planted::Bug::WriteBelowReplicaReads)
+    }),
+    ("near-lease-never-ends", "--replica-leases forced --workloads pages --faults isolation", || {
+        range(range::planted::Bug::ReplicaLeaseNeverEnds)
+    }),
+    ("transfer-keeps-near-leases", "--replica-leases forced --workloads pages --faults hand-over", || {
+        range(range::planted::Bug::TransferKeepsReplicaLeases)
+    }),
+    (
+        "lease-ends-without-offset",
+        "--replica-leases forced --workloads pages --faults isolation --max-offset 2500",
+        || range(range::planted::Bug::LeaseEndsWithoutOffset),
+    ),
+    ("index-leaves-unannounced", "--replica-leases forced --workloads pages --faults clock-jump", || {
+        range(range::planted::Bug::IndexLeavesUnannounced)
+    }),
+    (
+        "late-grant-unlists",
+        "--replica-leases forced --workloads pages --faults lost-answers --fault-gap 400",
+        || range(range::planted::Bug::LateGrantUnlists),
+    ),
+    ("unlisted-before-applied", "--replica-leases forced --workloads pages --faults slow-apply", || {
+        range(range::planted::Bug::UnlistedBeforeApplied)
+    }),
+    (
+        "applied-state-outlives-change",
+        "--replica-leases forced --workloads pages --faults hand-over --many-splits",
+        || range(range::planted::Bug::AppliedStateOutlivesChange),
+    ),
+    ("index-leased-over-writes", "--replica-leases forced --workloads pages --faults slow-disk", || {
+        range(range::planted::Bug::IndexLeasedOverWrites)
+    }),
+    ("spans-count-before-applied", "--replica-leases forced --workloads pages --faults slow-apply", || {
+        range(range::planted::Bug::SpansCountBeforeApplied)
+    }),
+    ("return-forgets-reads", "--replica-leases forced --workloads pages --faults restart", || {
+        range(range::planted::Bug::ReturnForgetsReads)
+    }),
+    ("mark-is-no-read", "--pin test.forced_marks=1 --workloads pages --faults slow-disk", || {
+        range(range::planted::Bug::MarkIsNoRead)
+    }),
+    ("read-before-mark-applied", "--pin test.forced_marks=1 --workloads pages --faults slow-apply", || {
+        replica::plant(replica::Bug::ReadBeforeMarkApplied)
+    }),
     ("miss-reads-one-region", "--faults clock-jump --workloads regions --regions 1", || {
         exec(exec::planted::Bug::MissReadsOneRegion)
     }),

@@ -30,7 +30,10 @@ impl RangeStatuses {
             let Some(node) = leaseholder else { continue };
             let (ids, parts) = by_node.entry(*node).or_default();
             ids.push(descriptor.range_id());
-            parts.push((descriptor.id, spans.iter().filter_map(|span| descriptor.span.intersect(span)).collect()));
+            parts.push((
+                descriptor.id,
+                spans.iter().filter_map(|span| descriptor.span.intersect(span)).collect(),
+            ));
         }
         let asking = by_node.into_iter().map(|(node, (ids, parts))| self.lease_holders_at(node, ids, parts));
         join_all(asking).await.into_iter().flatten().collect()

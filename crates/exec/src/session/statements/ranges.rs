@@ -266,7 +266,9 @@ impl Session {
                     .map_or(Datum::Null, Datum::text),
                 node_list(range.descriptor.non_voters()),
                 int8(range.descriptor.id.0),
-                holders.get(&range.descriptor.range_id()).map_or(Datum::Null, |nodes| node_list(nodes.iter().copied())),
+                holders
+                    .get(&range.descriptor.range_id())
+                    .map_or(Datum::Null, |nodes| node_list(nodes.iter().copied())),
             ];
             rows.push(row.into_iter().take(width));
         }
