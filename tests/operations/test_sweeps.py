@@ -161,6 +161,28 @@ def test_vacuum_reaches_the_followers_and_leaves_out_a_dead_one(cluster):
         eventually(lambda: is_clean_after_vacuum(session) and moved(follower) >= 4 * 40)
 
 
+def test_vacuum_warns_of_a_node_that_cannot_sweep(cluster):
+    nodes = cluster(3, disks=True, localities=["zone=a", "zone=b", "zone=c"])
+    nodes.await_replicas()
+    leader = nodes.pin_leases()
+    full = next(node for node in nodes if node is not leader)
+    warnings = []
+    with leader.connect() as session:
+        session.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+        create(session, 40)
+        session.execute("VACUUM t")
+        assert warnings == []
+        full.disk.fill()
+
+        def warns():
+            update(session, 1)
+            session.execute("VACUUM t")
+            return warnings
+
+        eventually(warns)
+        assert warnings == [f"VACUUM has not finished at node {full.id}"]
+
+
 def test_vacuum_can_be_cancelled(start):
     pins = "*=default,storage.sweep_step_entries=8"
     node = start(env={"HOLDFAST_TEST_THRESHOLDS": pins, "HOLDFAST_TEST_DISPOSABLE_NODE": "1"})
