@@ -10,9 +10,9 @@ pub(crate) mod dry_run;
 pub(crate) mod tasks;
 
 use base::Span;
-use catalog::{Place, TableDescriptor};
+use catalog::Place;
 use exec_state::node::hot_rows::ReadLocking;
-use sql::plan::{Plan, PlanKind};
+use sql::plan::{Plan, PlanKind, Scan};
 use txn::ScanOptions;
 
 use super::{BATCH_ROWS, Cx};
@@ -129,17 +129,22 @@ pub(super) fn reads_plainly(cx: &Cx<'_>) -> bool {
     cx.session().read_locking != ReadLocking::All && cx.state.substitutes.is_none()
 }
 
-/// Whether another node leads a range of a table.
-pub(super) fn is_table_far(table: &TableDescriptor, cx: &Cx<'_>) -> bool {
+/// Whether another node would be asked for some of the index of a scan, or of the rows of its table.
+pub(super) fn is_scan_far(scan: &Scan, cx: &Cx<'_>) -> bool {
+    let table = &scan.table;
     let is_far = |span: Span| cx.tx.is_far(&span.start, &span.end);
-    is_far(Span::prefix(Place::Unsharded.prefix(table.storage_id, None)))
+    let is_far_in = |index| is_far(Span::prefix(Place::Unsharded.prefix(table.storage_id, index)));
+    // A replica lease covers an index, not a table.
+    let rows = table.indexes.first().map(|index| index.id);
+    is_far_in(rows)
+        || (rows != Some(scan.index) && is_far_in(Some(scan.index)))
         || table.shard_group().is_some_and(|group| is_far(group.span()))
 }
 
-/// Whether a plan reads a table of which another node leads a range.
+/// Whether a plan has a scan or a lookup for which another node would be asked.
 pub(super) fn reads_far(plan: &Plan, cx: &Cx<'_>) -> bool {
     plan.subtree().into_iter().any(|plan| match &plan.kind {
-        PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => is_table_far(&scan.table, cx),
+        PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => is_scan_far(scan, cx),
         _ => false,
     })
 }

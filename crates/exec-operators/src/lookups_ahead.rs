@@ -12,7 +12,7 @@ use sql::plan::{JoinKind, Plan, PlanKind};
 use sql_eval::Expr;
 
 use super::Cx;
-use super::ahead::{FIRST_WINDOW, is_table_far};
+use super::ahead::{FIRST_WINDOW, is_scan_far};
 use super::key_filters::have_no_effect;
 use super::lookup_join::{Lookup, Open};
 
@@ -58,7 +58,7 @@ pub(super) fn want(own: Own<'_>, top: &Plan, left: &Batch, cx: &mut Cx<'_>) -> b
     let is_reached = |node: &&Plan| input_rows(node) >= rows_min && !returns_right_rows(node);
     above.truncate(above.iter().take_while(|node| is_reached(node)).count());
     let gains = |node: &&Plan| {
-        Lookup::of(node).is_some_and(|it| cx.state.dry_run.is_some() || is_table_far(&it.right.table, cx))
+        Lookup::of(node).is_some_and(|it| cx.state.dry_run.is_some() || is_scan_far(it.right, cx))
     };
     let Some(last) = above.iter().rposition(gains) else { return false };
     let keys = if own.open.reads_points() { own.keys } else { &own.keys[..window] };

@@ -46,6 +46,6 @@ pub use roster::{IdleReport, RollCall, RosterCursor, RosterEntry, RosterPage};
 pub use span_set::SpanSet;
 pub use traits::{
     BoxFuture, ClusterView, KvSender, LeaseHolders, LocalRead, Notification, Partition, Piece, Place,
-    RangeAdmin, RangeEvent, RangeLoad, RangeMode, RangeSender, RangeStatus, RowLockStatus, SHORT_SCAN_KEYS,
-    SessionSignal, SessionStatus, SpanSizes, WouldWait,
+    RangeAdmin, RangeEvent, RangeLoad, RangeMode, RangeSender, RangeStatus, ReaderKind, RowLockStatus,
+    SHORT_SCAN_KEYS, SessionSignal, SessionStatus, SpanSizes, WouldWait,
 };

@@ -106,10 +106,20 @@ pub trait KvSender: Send + Sync + 'static {
     }
 
     /// About how many ranges other nodes would be asked for: that of `first`, and those that follow it below `end`.
-    /// `is_stale`: the read lies so far in the past that any replica can serve it. `marks`: those of a long query.
-    fn far_ranges(&self, _first: &Key, _end: &Key, _is_stale: bool, _marks: Option<&Marks>) -> usize {
+    fn far_ranges(&self, _first: &Key, _end: &Key, _reader: ReaderKind<'_>) -> usize {
         0
     }
+}
+
+/// Which followers may serve the reads that [`KvSender::far_ranges`] is asked about.
+#[derive(Clone, Copy, Debug)]
+pub enum ReaderKind<'a> {
+    /// A statement that may lock what it reads. It gains from batches even if a follower serves its plain reads.
+    Writer,
+    /// A query that neither writes nor locks, with its marks if it is long. Holders of replica leases serve it.
+    Query(Option<&'a Marks>),
+    /// It reads so far in the past that any replica can serve it.
+    Stale,
 }
 
 /// The piece that a key lies in. It is opaque: one command can write all keys of a piece.

@@ -23,9 +23,9 @@ use futures::StreamExt as _;
 use futures::stream;
 use proto::{
     BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, ForwardOutcome, GcRequest,
-    GetRequest, KvError, KvSender, LocalRead, LockRequest, Marks, Partition, PassLocksRequest, Piece, Place,
-    RangeDescriptor, RangeSender, Request, ResolveRequest, Response, ScanRequest, ScanResponse, ScanRows,
-    UnlockNumbersRequest, UnlockRequest, ValidateRequest, WouldWait,
+    GetRequest, KvError, KvSender, LocalRead, LockRequest, Partition, PassLocksRequest, Piece, Place,
+    RangeDescriptor, RangeSender, ReaderKind, Request, ResolveRequest, Response, ScanRequest, ScanResponse,
+    ScanRows, UnlockNumbersRequest, UnlockRequest, ValidateRequest, WouldWait,
 };
 use sql_eval::program::Output;
 
@@ -789,12 +789,17 @@ impl KvSender for Router {
         self.0.is_spread.load(Ordering::Relaxed)
     }
 
-    fn far_ranges(&self, first: &Key, end: &Key, is_stale: bool, marks: Option<&Marks>) -> usize {
+    fn far_ranges(&self, first: &Key, end: &Key, reader: ReaderKind<'_>) -> usize {
         let here = self.0.here;
         self.0.cache.count(first, end, |range, leaseholder| {
             let is_here = || range.voters().any(|node| node == here);
-            match leaseholder {
-                Some(node) if !is_stale => node != here && !marks.is_some_and(|it| it.has_clean_mark(range)),
+            match (leaseholder, reader) {
+                (Some(node), ReaderKind::Writer) => node != here,
+                (Some(node), ReaderKind::Query(marks)) => {
+                    node != here
+                        && !marks.is_some_and(|marks| marks.has_clean_mark(range))
+                        && !self.0.sender.holds_lease(range.id, first.max(&range.span.start))
+                }
                 _ => !is_here() && range.voters().next().is_some(),
             }
         })

@@ -3,8 +3,8 @@
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use proto::{
-    BatchPage, FOLLOWER_READ_LAG, GetRequest, LockOptions, ReadOptions, Request, Response, ScanRequest,
-    ScanResponse,
+    BatchPage, FOLLOWER_READ_LAG, GetRequest, LockOptions, ReadOptions, ReaderKind, Request, Response,
+    ScanRequest, ScanResponse,
 };
 
 use crate::ahead::end_of_dry_run;
@@ -46,7 +46,8 @@ impl Transaction {
         let is_old =
             |read_ts: Timestamp| read_ts.add(FOLLOWER_READ_LAG).wall <= self.coordinator.clock.physical();
         let is_stale = self.is_fixed() && self.read_ts().is_some_and(is_old);
-        self.coordinator.sender.far_ranges(first, end, is_stale, self.query.marks())
+        let reader = if is_stale { ReaderKind::Stale } else { self.query.reader_kind() };
+        self.coordinator.sender.far_ranges(first, end, reader)
     }
 
     fn far_ranges_among<'k>(&self, keys: impl Iterator<Item = &'k Key> + Clone) -> usize {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base::Span;
-use proto::{BoxFuture, Marks, ReadOptions};
+use proto::{BoxFuture, Marks, ReadOptions, ReaderKind};
 
 use crate::transaction::Transaction;
 use crate::view::Snapshot;
@@ -30,9 +30,8 @@ impl LongQuery {
         LongQuery { long_from: None, rows_before, marks: None }
     }
 
-    /// The marks, while a long query runs.
-    pub fn marks(&self) -> Option<&Marks> {
-        self.marks.as_deref().filter(|_| self.long_from.is_some())
+    pub fn reader_kind(&self) -> ReaderKind<'_> {
+        if self.long_from.is_some() { ReaderKind::Query(self.marks.as_deref()) } else { ReaderKind::Writer }
     }
 }
 

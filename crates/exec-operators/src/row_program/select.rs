@@ -92,7 +92,10 @@ impl Select {
         }
         let (lookup, nothing) = (&self.lookup, Ok(Some(Batch::new(0))));
         let Some(key) = self.key(params)? else { return nothing };
-        let value = tx.get(std::slice::from_ref(&key), txn::Read::Query).await?.pop().flatten();
+        tx.run_query(1);
+        let values = tx.get(std::slice::from_ref(&key), txn::Read::Query).await;
+        tx.pause_query();
+        let value = values?.pop().flatten();
         counters.scanned(lookup.target, 1, value.is_some().into());
         let Some(mut value) = value else { return nothing };
         if apart::has_references(&value) {

@@ -35,7 +35,7 @@ impl KvSender for Far {
         true
     }
 
-    fn far_ranges(&self, _: &Key, _: &Key, _: bool, _: Option<&proto::Marks>) -> usize {
+    fn far_ranges(&self, _: &Key, _: &Key, _: proto::ReaderKind<'_>) -> usize {
         1
     }
 }
