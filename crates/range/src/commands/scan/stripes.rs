@@ -43,6 +43,8 @@ pub(super) struct LongScan {
     span: Span,
     columns: Arc<StripeColumns>,
     builder: Option<StripeBuilder>,
+    /// The last stripe that has served it.
+    neighbour: Option<Content>,
     /// Where the scanner of the pass ends, if it stands at the start of the rest.
     scanner_end: Option<Key>,
 }
@@ -106,6 +108,7 @@ impl Pass {
             span,
             columns: runner.stripe_columns(),
             builder: None,
+            neighbour: None,
             scanner_end,
         }))
     }
@@ -123,7 +126,10 @@ impl Pass {
         let stretch = view.next(&self.span, self.at.read_ts, count_max as usize, &serves);
         let mut scanner_end = long.scanner_end.take();
         let end = match stretch {
-            Stretch::Cached { contents, span } => return self.run_cached(contents, span, settings),
+            Stretch::Cached { contents, span } => {
+                long.neighbour = contents.last().cloned();
+                return self.run_cached(contents, span, settings);
+            }
             Stretch::Fill { end, known } => match self.fill(long, &end, known, view, source, settings)? {
                 Some(progress) => return Ok(progress),
                 None => {
@@ -190,7 +196,8 @@ impl Pass {
         self.open_scanner(source, end, settings)?;
         let Sink::Program(runner) = &mut self.sink else { return Ok(None) };
         let builder = long.builder.get_or_insert_with(|| runner.stripe_builder());
-        builder.restart();
+        let neighbour = long.neighbour.as_deref().filter(|_| known.is_none());
+        builder.restart(neighbour.and_then(|content| content.downcast_ref::<Stripe>()));
         let rows_max = (settings.stripe_rows as usize).clamp(1, Stripe::ROWS_MAX);
         let mut fits = true;
         let visited = self.scanner.visit(false, (self.rows_per_turn as usize).max(rows_max), |key, value| {

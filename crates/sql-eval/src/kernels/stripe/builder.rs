@@ -9,26 +9,31 @@ use datum::row::{Decoder, EntryCursor};
 use datum::value::Datum;
 
 use super::packed::{Entry, Packed, Slices};
-use super::{KeyColumns, Stripe, StripeColumns};
+use super::{KeyColumns, KeyForm, Stripe, StripeColumns};
 use crate::kernels::column::Kind;
 use crate::kernels::rows::KeyReader;
 
 /// The most bytes of a key and of its value up to the last needed column.
 const ROW_BYTES_MAX: usize = 16 << 10;
 
-/// Makes one stripe after the other, with the columns of one program.
+/// Makes one stripe after the other, with at least the columns of one program.
 #[derive(Debug)]
 pub struct StripeBuilder {
     columns: Arc<StripeColumns>,
+    /// The value columns of the current stripe, in ascending order.
+    ids: Vec<u32>,
+    /// It gets the columns of the key too.
+    has_key: bool,
     /// All positions below refer to this.
     bytes: Vec<u8>,
     keys: Vec<Range<usize>>,
     heads: Vec<Range<usize>>,
     /// For each value column, its entry in each row. That is empty if the row has none.
     entries: Vec<Vec<Range<usize>>>,
+    key_form: Arc<KeyForm>,
     key_reader: KeyReader,
-    /// Decodes the columns of the key that have kernels into `row`, if the program reads the key.
-    key_decoder: Option<Decoder>,
+    /// Decodes the columns of the key that have kernels into `row`.
+    key_decoder: Decoder,
     row: Vec<Datum>,
     /// For each column of the key that it decodes, the entries that it has made of the values.
     key_entries: Vec<Option<Vec<Range<usize>>>>,
@@ -41,28 +46,41 @@ impl StripeBuilder {
             let position = layout.key.iter().position(|column| column.ordinal == ordinal)?;
             Kind::of(layout.key[position].ty).map(|_| position as u32)
         };
-        let key_decoder = columns.key_form.is_some().then(|| layout.decoder_into(layout.key.len(), place));
-        let is_decoded = |position: u32, ordinal| key_decoder.is_some() && place(ordinal) == Some(position);
         let key_entries =
-            (0..).zip(&layout.key).map(|(at, column)| is_decoded(at, column.ordinal).then(Vec::new));
-        StripeBuilder {
+            (0..).zip(&layout.key).map(|(at, it)| (place(it.ordinal) == Some(at)).then(Vec::new));
+        let mut builder = StripeBuilder {
+            ids: Vec::new(),
+            has_key: false,
             bytes: Vec::new(),
             keys: Vec::new(),
             heads: Vec::new(),
-            entries: vec![Vec::new(); columns.ids.len()],
+            entries: Vec::new(),
+            key_form: Arc::new(KeyForm::of(layout)),
             key_reader,
+            key_decoder: layout.decoder_into(layout.key.len(), place),
             row: vec![Datum::Null; layout.key.len()],
             key_entries: key_entries.collect(),
-            key_decoder,
             columns,
-        }
+        };
+        builder.restart(None);
+        builder
     }
 
-    /// Begins a stripe.
-    pub fn restart(&mut self) {
+    /// Begins a stripe. It also gets the columns of `neighbour`, so that other programs need not read its rows again.
+    pub fn restart(&mut self, neighbour: Option<&Stripe>) {
+        self.ids.clone_from(&self.columns.ids);
+        self.has_key = self.columns.key_form.is_some();
+        if let Some(neighbour) = neighbour {
+            let exists = |id: &u32| self.columns.layout.value.iter().any(|column| column.id == *id);
+            self.ids.extend(neighbour.values.iter().map(|(id, _)| *id).filter(exists));
+            self.ids.sort_unstable();
+            self.ids.dedup();
+            self.has_key |= neighbour.key_columns.as_ref().is_some_and(|key| key.form == self.key_form);
+        }
         self.bytes.clear();
         self.keys.clear();
         self.heads.clear();
+        self.entries.resize_with(self.ids.len(), Vec::new);
         self.entries.iter_mut().chain(self.key_entries.iter_mut().flatten()).for_each(Vec::clear);
     }
 
@@ -72,7 +90,7 @@ impl StripeBuilder {
         let mut cursor = EntryCursor::new(value, 0, value.len())?;
         let start = self.bytes.len();
         let head = start..start + cursor.position();
-        for (id, entries) in self.columns.ids.iter().zip(&mut self.entries) {
+        for (id, entries) in self.ids.iter().zip(&mut self.entries) {
             let found = cursor.find(value, *id).ok()?;
             entries.push(found.map_or(0..0, |at| start + at..start + cursor.position()));
         }
@@ -83,8 +101,10 @@ impl StripeBuilder {
         self.heads.push(head);
         self.keys.push(self.bytes.len()..self.bytes.len() + key.len());
         self.bytes.extend_from_slice(key);
-        let Some(decoder) = &self.key_decoder else { return Some(()) };
-        decoder.decode_over(self.key_reader.read(key).ok()?, value, &mut self.row).ok()?;
+        if !self.has_key {
+            return Some(());
+        }
+        self.key_decoder.decode_over(self.key_reader.read(key).ok()?, value, &mut self.row).ok()?;
         for (datum, entries) in self.row.iter().zip(&mut self.key_entries) {
             let Some(entries) = entries else { continue };
             let start = self.bytes.len();
@@ -104,10 +124,10 @@ impl StripeBuilder {
         let key = |key: Option<&Range<usize>>| key.map_or(&[][..], |key| &self.bytes[key.clone()]);
         let (first, last) = (key(self.keys.first()), key(self.keys.last()));
         let prefix = &first[..common_length(first, last)];
-        let values = self.columns.ids.iter().zip(&self.entries);
-        let key_columns = self.columns.key_form.clone().map(|form| {
+        let values = self.ids.iter().zip(&self.entries);
+        let key_columns = self.has_key.then(|| {
             let columns = self.key_entries.iter().map(|entries| entries.as_deref().map(|all| self.pack(all)));
-            Arc::new(KeyColumns { form, columns: columns.collect() })
+            Arc::new(KeyColumns { form: self.key_form.clone(), columns: columns.collect() })
         });
         Stripe {
             count: self.count(),

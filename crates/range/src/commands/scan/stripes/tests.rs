@@ -323,7 +323,8 @@ fn the_third_scan_reads_the_cache_and_a_write_costs_it_one_stripe() {
     // Another column joins the first one.
     assert_eq!([2, 2, 1].map(|ordinal| world.cached_rows(0, ordinal)), [0, 200, 200]);
     world.put(0, 55..56);
-    assert_eq!([(); 2].map(|()| world.cached_rows(0, 1)), [190, 200]);
+    // The stripe gets the columns of its neighbour again.
+    assert_eq!([1, 1, 2].map(|ordinal| world.cached_rows(0, ordinal)), [190, 200, 200]);
 
     // CC3: changes of another table cost it nothing.
     let sorted = Sorted::Batch(world.versions(1, 0..200));
