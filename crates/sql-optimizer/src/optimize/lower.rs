@@ -623,6 +623,10 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let mut below = with_exprs(needed, own.iter().copied());
         below.extend(free.iter().copied());
         let asked = match kind {
+            // Each input row gives at least one row, so a limit holds for the input too.
+            ApplyUse::Lateral { outer: true, .. } if !self.planner.writes && !self.planner.has_effects => {
+                Request { limit: request.limit, ..request.times(self.planner.rows(input) / rows) }
+            }
             ApplyUse::Lateral { .. } => request.times(self.planner.rows(input) / rows),
             _ => request,
         };
