@@ -60,7 +60,7 @@ def test_a_report_follows_writes_schema_changes_and_its_snapshot(urls):
     (["CREATE TABLE t (id int PRIMARY KEY, n int, note text) WITH (distribution_column = 'id', shard_count = 2)"], REPORT),
     (["CREATE TABLE t (id int PRIMARY KEY, n int, note text)", "CREATE INDEX ON t (n)", "SET enable_seqscan = off"],
      "SELECT sum(n) FROM t WHERE n >= 0"),
-    (["CREATE TABLE t (id int PRIMARY KEY, n int, note text)"], "SELECT id, note FROM t WHERE ARRAY[n] <> '{3}'"),
+    (["CREATE TABLE t (id int PRIMARY KEY, n int, note text)"], "SELECT id, note FROM t WHERE ARRAY[n] = '{3}'"),
 ], ids=["partitions", "shards", "index", "without_kernels"])
 def test_other_scans_are_cached_too(urls, definitions, query):
     with connect(urls[0]) as session:

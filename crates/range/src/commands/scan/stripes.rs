@@ -93,7 +93,10 @@ impl Pass {
         let progress = self.turn_in_engine(None, settings)?;
         let rows = rows_earlier + self.examined - examined_earlier;
         self.striping = Striping::Short(rows);
-        if rows >= settings.stripe_scan_rows {
+        // A page of wide rows is full before that, but the scan goes on.
+        let has_filled_page =
+            matches!(progress, Progress::Done(Some(_))) && self.rows_left >= settings.stripe_scan_rows;
+        if rows >= settings.stripe_scan_rows || has_filled_page {
             view.note(&self.read_since(start, &progress));
             self.striping = self.long_scan();
         }

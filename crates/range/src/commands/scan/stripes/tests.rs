@@ -338,6 +338,19 @@ fn the_third_scan_reads_the_cache_and_a_write_costs_it_one_stripe() {
 }
 
 #[test]
+fn a_scan_in_pages_of_few_rows_is_cached_too() {
+    let mut world = World::new(1 << 20, 10, 40);
+    world.settings.stripe_scan_rows = 100;
+    world.put(0, 0..200);
+    let request = world.request(0, span(0, 0..200), None, vec![column(1)]);
+    let page = ScanRequest { byte_limit: 500, ..request };
+    for _ in 0..3 {
+        assert_eq!(world.answer(&world.cached, &page), world.answer(&world.plain, &page));
+    }
+    assert!((1..100).contains(&world.settings.cached_rows.get()));
+}
+
+#[test]
 fn steady_inserts_make_no_more_stripes_than_one_load() {
     let [mut grown, mut loaded] = [(); 2].map(|()| World::new(1 << 20, 16, 64));
     for id in 0..200 {
