@@ -144,8 +144,9 @@ class Cluster(Sequence[Node]):
         self.leader().sql("SET CLUSTER SETTING kv.raft_groups.enabled = off")
 
     def keep_reads_at_leaseholders(self) -> None:
-        """For tests of what a read at another node costs. Otherwise followers soon serve the tables that they mostly read."""
+        """For tests of what a read at another node costs. Otherwise followers serve long queries, and the tables that they mostly read."""
         self.leader().sql("SET CLUSTER SETTING kv.replica_leases.enabled = off")
+        self.leader().sql("SET CLUSTER SETTING kv.follower_scans.enabled = off")
 
     def await_replicas(self, seconds: float = 60) -> None:
         """Waits until each range has all its replicas. Only then does a new cluster survive the loss of any node."""

@@ -22,8 +22,6 @@ pub struct Settings {
     pub get_bytes_max: u64,
     /// How long a batch waits for a node. Its work is small, and nobody may need its answers.
     pub batch_wait_max: Duration,
-    /// Whether long queries read at the followers on this node.
-    pub uses_marks: bool,
 }
 
 base::threshold! {
@@ -44,7 +42,6 @@ impl Default for Settings {
             parallel_max: PARALLEL_MAX.get(),
             get_bytes_max: GET_BYTES_MAX.get(),
             batch_wait_max: Duration::from_secs(2),
-            uses_marks: true,
         }
     }
 }

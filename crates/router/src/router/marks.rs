@@ -7,6 +7,8 @@ use proto::{Mark, MarkRequest, Marks, RangeDescriptor, ReadOptions, Request, Res
 use super::{Answer, Router};
 
 base::threshold! {
+    /// Whether a long query reads the replicas on its own node, also those that do not lead.
+    ENABLED: bool = true, Switch "kv.follower_scans.enabled", settable false..=true, pinned false..=true;
     /// The ranges that a query asks for marks at once.
     ASKED_MAX: usize = 64, Count "marks.ranges_at_once", drawn 1..=4;
 }
@@ -15,7 +17,7 @@ impl Router {
     /// Whether [`Router::read_marked`] is worth a try.
     pub(super) fn wants_mark(&self, range: &RangeDescriptor, read: &ReadOptions) -> bool {
         read.usable_marks().is_some()
-            && self.0.settings.uses_marks
+            && ENABLED.get()
             && self.0.cache.leaseholder(range.id) != Some(self.0.here)
     }
 
