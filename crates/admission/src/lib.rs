@@ -126,10 +126,10 @@ impl Admission {
         }
     }
 
-    /// How many workers of the runtime are awake now. `usize::MAX` while timers fire late: then no core is idle, even if
-    /// some workers are.
+    /// How many workers of the runtime are awake now. `usize::MAX` while bulk work rests (A2): then no core is idle,
+    /// even if some workers are.
     pub fn busy_workers(&self) -> usize {
-        if self.pacing.as_ref().is_some_and(|(permits, _)| permits.are_timers_late()) {
+        if self.pacing.as_ref().is_some_and(|(permits, _)| permits.lacks_cpu()) {
             return usize::MAX;
         }
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return 0 };

@@ -123,8 +123,9 @@ impl Permits {
         }
     }
 
-    pub fn are_timers_late(&self) -> bool {
-        self.state.lock().late_until.is_some()
+    /// Whether timers fire so late that the process must lack CPU.
+    pub fn lacks_cpu(&self) -> bool {
+        self.state.lock().rests_until.is_some()
     }
 
     pub fn take_demand(&self) -> (bool, usize) {
