@@ -437,7 +437,7 @@ pub fn append_null(value: &mut Vec<u8>) {
 
 /// Whether an encoded value has an entry for this column.
 pub fn has_entry(value: &[u8], id: u32) -> bool {
-    EntryCursor::new(value, 0, value.len())
+    EntryCursor::new(value, 0, value.len(), usize::MAX)
         .is_some_and(|mut entries| matches!(entries.find(value, id), Ok(Some(_))))
 }
 
@@ -661,13 +661,16 @@ pub struct EntryCursor {
 }
 
 impl EntryCursor {
-    /// At the first value column of the value `bytes[at..end]`. `None` if that is invalid.
+    /// At the first value column of the value `bytes[at..end]`. `None` if that is invalid for a key of `key_width` columns.
     #[inline(always)]
-    pub fn new(bytes: &[u8], at: usize, end: usize) -> Option<EntryCursor> {
+    pub fn new(bytes: &[u8], at: usize, end: usize, key_width: usize) -> Option<EntryCursor> {
         let [FORMAT_VERSION | FORMAT_WITH_REFERENCES, rest @ ..] = bytes.get(at..end)? else { return None };
         let mut rest = rest;
+        let mut position = 0usize;
         for _ in 0..codec::take_varint(&mut rest).ok()? {
-            rest = rest.get(codec::measure_entry(rest, 0).ok()?.1..)?;
+            let (header, len) = codec::measure_entry(rest, 0).ok()?;
+            position = position.saturating_add((header >> 3) as usize);
+            rest = rest.get(len..).filter(|_| position < key_width)?;
         }
         Some(EntryCursor { at: end - rest.len(), end, id: 0 })
     }

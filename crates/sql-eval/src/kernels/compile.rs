@@ -134,7 +134,7 @@ impl<'p> Compiler<'p> {
     pub fn finish(mut self, keys: KeyReader, reads_values: bool) -> (Frame, Loader) {
         self.rows.open(reads_values);
         let columns = self.columns.iter().map(|cell| [*cell; BATCH_ROWS]).collect();
-        (Frame { rows: self.rows, columns }, Loader::new(&self.loads, self.layout.width as usize, keys))
+        (Frame { rows: self.rows, columns }, Loader::new(&self.loads, self.layout, keys))
     }
 
     pub fn condition(&mut self, expr: &Expr) -> Option<Node> {

@@ -6,7 +6,7 @@
 //! The columns of a [stripe](super::stripe) are only unpacked.
 
 use datum::codec::{self, BYTES, DECIMAL, EIGHT, NULL, SIXTEEN, VARINT};
-use datum::row::{Decoder, EntryCursor};
+use datum::row::{Decoder, EntryCursor, RowLayout};
 use datum::types::Type;
 use datum::value::Datum;
 
@@ -51,6 +51,7 @@ pub(super) struct Loader {
     /// Each row's position behind these.
     cursors: Vec<EntryCursor>,
     keys: KeyReader,
+    key_width: usize,
     /// A row of the layout, for what a [`Decoder`] decodes.
     row: Vec<Datum>,
     /// An entry that is rebuilt from a stripe.
@@ -58,7 +59,7 @@ pub(super) struct Loader {
 }
 
 impl Loader {
-    pub fn new(loads: &[Load], width: usize, keys: KeyReader) -> Loader {
+    pub fn new(loads: &[Load], layout: &RowLayout, keys: KeyReader) -> Loader {
         let mut ids: Vec<u32> = loads.iter().filter_map(|load| Some(load.entry?.0)).collect();
         ids.sort_unstable();
         Loader {
@@ -66,7 +67,8 @@ impl Loader {
             found: 0,
             cursors: vec![EntryCursor::default(); BATCH_ROWS],
             keys,
-            row: vec![Datum::Null; width],
+            key_width: layout.key.len(),
+            row: vec![Datum::Null; layout.width as usize],
             entry: Vec::new(),
         }
     }
@@ -152,7 +154,7 @@ impl Loader {
             let mut cursor = self.cursors[usize::from(row)];
             if self.found == 0 {
                 let (start, end) = rows.value_extent(row);
-                cursor = EntryCursor::new(bytes, start, end)?;
+                cursor = EntryCursor::new(bytes, start, end, self.key_width)?;
             }
             for (id, entries) in &mut *wanted {
                 entries[usize::from(row)] = cursor.find(bytes, *id).ok()?.map_or(ABSENT, |at| at as u32);

@@ -87,7 +87,7 @@ impl StripeBuilder {
     /// Adds a row whose key is above all before. `None` if the stripe is full, or the row is damaged or very wide. Then
     /// only [`StripeBuilder::restart`] may follow.
     pub fn push(&mut self, key: &[u8], value: &[u8]) -> Option<()> {
-        let mut cursor = EntryCursor::new(value, 0, value.len())?;
+        let mut cursor = EntryCursor::new(value, 0, value.len(), self.columns.layout.key.len())?;
         let start = self.bytes.len();
         let head = start..start + cursor.position();
         for (id, entries) in self.ids.iter().zip(&mut self.entries) {
