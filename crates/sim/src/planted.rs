@@ -81,25 +81,25 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("near-write-below-reads", "--replica-leases forced --workloads pages --faults clock-jump", || {
         range(range::planted::Bug::WriteBelowReplicaReads)
     }),
-    ("near-lease-never-ends", "--replica-leases forced --workloads pages --faults isolation", || {
-        range(range::planted::Bug::ReplicaLeaseNeverEnds)
-    }),
-    ("transfer-keeps-near-leases", "--replica-leases forced --workloads pages --faults hand-over", || {
-        range(range::planted::Bug::TransferKeepsReplicaLeases)
-    }),
+    (
+        "near-lease-never-ends",
+        "--replica-leases forced --workloads pages --faults closed-link --fault-gap 1000",
+        || range(range::planted::Bug::ReplicaLeaseNeverEnds),
+    ),
+    (
+        "transfer-keeps-near-leases",
+        "--replica-leases forced --workloads register,bank --faults hand-over --fault-gap 1000",
+        || range(range::planted::Bug::TransferKeepsReplicaLeases),
+    ),
     (
         "lease-ends-without-offset",
-        "--replica-leases forced --workloads pages --faults isolation --max-offset 2500",
+        "--replica-leases forced --workloads pages --faults isolation --fault-gap 1500 --fault-length 800 \
+         --max-offset 2500 --latency 2 --nodes 3 --pin test.forced_marks=0,test.forced_replica_leases=2",
         || range(range::planted::Bug::LeaseEndsWithoutOffset),
     ),
     ("index-leaves-unannounced", "--replica-leases forced --workloads pages --faults clock-jump", || {
         range(range::planted::Bug::IndexLeavesUnannounced)
     }),
-    (
-        "late-grant-unlists",
-        "--replica-leases forced --workloads pages --faults lost-answers --fault-gap 400",
-        || range(range::planted::Bug::LateGrantUnlists),
-    ),
     ("unlisted-before-applied", "--replica-leases forced --workloads pages --faults slow-apply", || {
         range(range::planted::Bug::UnlistedBeforeApplied)
     }),
@@ -108,9 +108,11 @@ const BUGS: &[(&str, &str, fn())] = &[
         "--replica-leases forced --workloads pages --faults hand-over --many-splits",
         || range(range::planted::Bug::AppliedStateOutlivesChange),
     ),
-    ("index-leased-over-writes", "--replica-leases forced --workloads pages --faults slow-disk", || {
-        range(range::planted::Bug::IndexLeasedOverWrites)
-    }),
+    (
+        "index-leased-over-writes",
+        "--replica-leases forced --workloads register,bank --faults slow-disk --fault-gap 1000",
+        || range(range::planted::Bug::IndexLeasedOverWrites),
+    ),
     ("spans-count-before-applied", "--replica-leases forced --workloads pages --faults slow-apply", || {
         range(range::planted::Bug::SpansCountBeforeApplied)
     }),

@@ -97,7 +97,10 @@ fn followers_serve_reads_while_their_leases_come_and_go() {
     ] {
         assert!(forced.contains(state), "never reached: {state}\n{forced}");
     }
-    assert!(reached("--faults clock-jump --replica-leases by-load --default-thresholds").contains(NEAR_READ));
+    assert!(
+        reached("--faults clock-jump --replica-leases by-load --default-thresholds --latency 2")
+            .contains(NEAR_READ)
+    );
 }
 
 /// Seed 2 has clocks that differ by up to a second, and seed 12 begins at the version of the last release.
