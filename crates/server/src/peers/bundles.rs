@@ -133,15 +133,17 @@ impl BundleSender for Peers {
 
 impl Bundler {
     /// Sends a request together with others. `None`: the caller must send it alone, maybe for the second time (BU2).
+    /// A bundle cannot carry `begun`, without which a mark would leave more versions uncertain.
     pub(super) async fn send(
         &self,
         sender: &dyn BundleSender,
         node: NodeId,
         range: GroupId,
         request: &Request,
+        begun: Option<Timestamp>,
     ) -> Option<Answer> {
         let (group, bytes) = classify(request)?;
-        if bytes > BYTES_MAX.get() {
+        if bytes > BYTES_MAX.get() || begun.is_some() {
             return None;
         }
         // BU3: a coordinator sends its record a second time when a transaction waits for it. That one goes alone.

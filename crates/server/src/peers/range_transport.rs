@@ -43,7 +43,7 @@ impl RangeTransport {
         Box::pin(async move {
             let begun = request.begun_mut().and_then(Option::take);
             let begun = begun.and_then(|begun| self.peers.network().shown_since(node, begun.ts));
-            let bundled = self.bundler.send(&self.peers, node, group, &request).await;
+            let bundled = self.bundler.send(&self.peers, node, group, &request, begun).await;
             let called = match (bundled, trace::current()) {
                 (Some(answer), _) => Ok(answer),
                 (None, Some(parent)) => {

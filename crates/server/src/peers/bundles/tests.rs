@@ -54,7 +54,7 @@ async fn evaluate(group: GroupId) -> Outcome {
 
 impl World {
     async fn send(&self, (node, range, request): (NodeId, u64, Request)) -> String {
-        match self.bundler.send(self, node, GroupId(range), &request).await {
+        match self.bundler.send(self, node, GroupId(range), &request, None).await {
             None => "alone".to_owned(),
             Some(Ok(Response::Resolved(range))) => range.to_string(),
             Some(Ok(_)) => "wanted".to_owned(),
@@ -90,6 +90,15 @@ async fn a_step_shares_a_call_only_within_its_transaction_and_node() {
     let requests = [(NODE, 1, 1), (NodeId(3), 2, 1), (NODE, 3, 2), (NODE, 4, 1)];
     let answers = world.send_all(requests.map(|(node, range, txn)| (node, range, unlock(txn, None)))).await;
     assert_eq!(answers, "1 alone alone 4");
+    assert_eq!(*world.calls.lock(), [2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_with_a_reading_of_the_clock_goes_alone() {
+    let (world, request) = (World::default(), unlock(1, None));
+    let send = |begun| world.bundler.send(&world, NODE, GroupId(1), &request, begun);
+    let answers = join_all([None, Some(Timestamp::new(1, 0)), None].map(send)).await;
+    assert!(matches!(answers.as_slice(), [Some(_), None, Some(_)]));
     assert_eq!(*world.calls.lock(), [2]);
 }
 
