@@ -28,6 +28,8 @@ const CLOCK_LOSS_MAX: Duration = Duration::from_millis(200);
 const LAG_MAX: Duration = Duration::from_secs(1);
 /// The least pause between two reports of served reads.
 const REPORT_PAUSE: Duration = Duration::from_millis(100);
+/// A holder forgets the keys of reads that are older than this, as a leaseholder does. They then count for all keys.
+const READS_KEPT: Duration = Duration::from_secs(10);
 /// With more listed keys, a holder drops its lease and its list.
 const LISTED_MAX: usize = 65_536;
 
@@ -44,6 +46,7 @@ pub struct LeaseHolding {
     grants: VecDeque<HeldGrant>,
     listed: ListedWrites,
     reads: TsCache,
+    trimmed_ts: Timestamp,
     /// The physical and the monotonic clock at the last grant or read.
     clocks: (u64, Duration),
     /// The spans of the last near grant that had them, with their generation.
@@ -91,6 +94,7 @@ impl LeaseHolding {
             grants: VecDeque::new(),
             listed: ListedWrites::default(),
             reads: TsCache::new(now, TS_CACHE_POINTS_MAX.get(), TS_CACHE_SPANS_MAX.get()),
+            trimmed_ts: now,
             clocks: (0, Duration::ZERO),
             near_spans: Default::default(),
             counts: BTreeMap::new(),
@@ -216,6 +220,9 @@ impl LeaseHolding {
     ) -> LeaseAnswer {
         if self.listed.entries() > LISTED_MAX {
             self.begin_run(now);
+        }
+        if now >= self.trimmed_ts.add(READS_KEPT) {
+            self.reads.trim(std::mem::replace(&mut self.trimmed_ts, now));
         }
         let reads = grant.writes.iter().map(|write| (write.id, self.last_read(write, now))).collect();
         let last = self.grants.back().map_or(0, |held| held.number);
@@ -355,6 +362,18 @@ mod tests {
         holding.accept(grant(3, 6, &[]), 5, at(14)).unwrap();
         assert_eq!(resume(&mut holding, after, 5, 15), after);
         assert_eq!(resume(&mut holding, after, 6, 16), ReadState::Ready);
+    }
+
+    #[test]
+    fn an_old_read_is_forgotten_and_then_counts_for_all_keys() {
+        let mut holding = leased();
+        assert_eq!(read(&mut holding, 7, 10), ReadState::Ready);
+        let mut reads_after = |periods: u32| {
+            let next = grant(1 + u64::from(periods), 5, &[7, 8]);
+            holding.accept(next, 5, at(10).add(READS_KEPT * periods)).unwrap().reads
+        };
+        assert_eq!(reads_after(1), [(7, at(10)), (8, at(1))]);
+        assert_eq!(reads_after(2), [(7, at(10)), (8, at(10))]);
     }
 
     #[test]
