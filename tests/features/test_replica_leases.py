@@ -17,6 +17,7 @@ from harness.far import LEVELS, session_at
 SWITCH = "SET CLUSTER SETTING kv.replica_leases.enabled = "
 ANNOUNCED, TIMEOUTS = (f"holdfast_range_replica_lease_{name}_total" for name in ("announcements", "timeouts"))
 SERVED = 'holdfast_range_leased_reads_total{result="served"}'
+CLOCK_CALLS = 'holdfast_rpc_calls_total{kind="clock"}'
 SHOPS = 200
 SCHEMA = f"""
     CREATE TABLE shop (id int PRIMARY KEY, name text NOT NULL, visits int NOT NULL DEFAULT 0);
@@ -150,6 +151,24 @@ def test_each_node_reads_what_another_has_just_written(site):
         for session in site.sessions[1:]:
             waits(session, PAGE[:1], 4)
     assert total(site.nodes, ANNOUNCED) > announced and total(site.followers, SERVED) > served
+
+
+def test_a_block_that_only_reads_keeps_its_snapshot(site):
+    """Its replay needs a reading of the leaseholder's clock from before the write, although it has sent no read there."""
+    site.lease_shops()
+    follower = site.followers[0]
+
+    def has_read_clock(calls):
+        value(reader, READ)
+        return follower.metrics()[CLOCK_CALLS] >= calls + 2
+
+    with session_at(follower.url(), "SERIALIZABLE") as reader:
+        eventually(lambda: waits(reader, [READ]) == 0, what="a local read", interval=0)
+        with reader.transaction():
+            seen, calls = value(reader, READ), follower.metrics()[CLOCK_CALLS]
+            eventually(lambda: has_read_clock(calls), what="the clock is read", interval=0)
+            assert value(site.sessions[0], WRITE) == seen + 1
+            assert value(reader, READ) == seen
 
 
 TPCB = [

@@ -640,7 +640,9 @@ impl Store {
         let replica = self.0.get(group).ok_or(WouldWait)?;
         match mark {
             Some(mark) => replica.try_read_marked(request, mark),
-            None => replica.try_read_closed(request).or_else(|WouldWait| replica.try_read_leased(request)),
+            None => replica.try_read_closed(request).or_else(|WouldWait| {
+                replica.try_read_leased(request).inspect(|_| self.note_leased_read(&replica))
+            }),
         }
     }
 

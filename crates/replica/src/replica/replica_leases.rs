@@ -11,7 +11,7 @@ use proto::{KvError, LocalRead, Request, Response, WouldWait};
 use range::{LeaseHolding, LeasedRead, NotedRead, ReadState};
 use tokio::sync::Notify;
 
-use super::{Incarnation, Replica};
+use super::{Incarnation, Replica, Status};
 
 /// A write ends within two far round trips. A read that has waited for that and this much more goes to the leaseholder.
 const WAIT_MARGIN: Duration = Duration::from_millis(200);
@@ -154,6 +154,12 @@ impl Replica {
     /// Whether it has not been closed.
     pub(crate) fn is_open(&self) -> bool {
         self.status.borrow().is_open()
+    }
+
+    /// The leader that it follows, if that is in this region.
+    pub(crate) fn near_leader(&self) -> Option<NodeId> {
+        let Status::Following(Some(leader)) = *self.status.borrow() else { return None };
+        (!self.shared.env.topology().is_far(leader)).then_some(leader)
     }
 
     /// Whether a near lease is likely to cover this key.

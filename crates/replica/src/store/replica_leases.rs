@@ -1,14 +1,16 @@
 //! Passes grants of replica leases, their answers, and the reads under them to the replicas of this node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::{GroupId, Key, NodeId, Span};
+use parking_lot::Mutex;
 use proto::replica_leases::{LeaseAnswer, LeaseGrant, LeaseGrants, NearAnswer, NearGrant, NearGrants};
 use proto::{KvError, Request, Response};
 use range::{DueGroups, GrantSchedule, NEAR_LEASE};
+use tokio::sync::Notify;
 
 use super::Store;
 use crate::replica::Replica;
@@ -20,6 +22,9 @@ pub(super) struct HeldLeases {
     until: AtomicU64,
     is_draining: AtomicBool,
     has_bad_disk: AtomicBool,
+    /// See [`Store::next_spared_leaders`].
+    spared_leaders: Mutex<BTreeSet<NodeId>>,
+    has_spared: Notify,
 }
 
 impl Store {
@@ -146,6 +151,22 @@ impl Store {
         }
     }
 
+    /// Waits until reads were served under near leases, and returns the leaders that would have got them otherwise. Only one
+    /// task may call this.
+    pub async fn next_spared_leaders(&self) -> BTreeSet<NodeId> {
+        let held = &self.0.held_leases;
+        held.has_spared.notified().await;
+        std::mem::take(&mut *held.spared_leaders.lock())
+    }
+
+    /// A replica has served a read under its lease.
+    pub(super) fn note_leased_read(&self, replica: &Replica) {
+        let held = &self.0.held_leases;
+        if replica.near_leader().is_some_and(|leader| held.spared_leaders.lock().insert(leader)) {
+            held.has_spared.notify_one();
+        }
+    }
+
     /// [`Replica::read_leased`], with its metrics.
     pub(super) async fn read_leased(
         &self,
@@ -155,6 +176,9 @@ impl Store {
         let (answer, metrics) = (replica.read_leased(request).await, &self.0.shared.metrics);
         let counter = if answer.is_some() { &metrics.leased_reads } else { &metrics.declined_reads };
         counter.inc();
+        if answer.is_some() {
+            self.note_leased_read(replica);
+        }
         answer
     }
 }

@@ -25,9 +25,32 @@ const RENEW_EVERY: Duration = Duration::from_millis(25);
 const PAUSE_MIN: Duration = Duration::from_millis(2);
 /// A later answer is of no use, because the lease has ended.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// The reads that the holders of a node serve within this time share a reading of their leaseholder's clock.
+const CLOCKS_PAUSE: Duration = Duration::from_millis(10);
 
-/// Sends the near grants, as long as the node runs. It sleeps while no follower reads.
+/// Runs the near leases, as long as the node does. It sleeps while no follower reads.
 pub async fn run_near(env: Env, store: Store, peers: Peers) {
+    futures::future::join(grant_near(&env, &store, &peers), read_clocks(&env, &store, &peers)).await;
+}
+
+/// Reads the clocks that the answers of the leaseholders would have shown. Without an early reading, a transaction that is
+/// replayed at its snapshot cannot ignore a later commit (`range::observed_ts`), and fails. No statement waits for this.
+async fn read_clocks(env: &Env, store: &Store, peers: &Peers) {
+    loop {
+        for node in store.next_spared_leaders().await {
+            env.spawn("leaseholder-clock", read_clock(peers.clone(), node));
+        }
+        sleep(CLOCKS_PAUSE).await;
+    }
+}
+
+/// The connection keeps the reading.
+async fn read_clock(peers: Peers, node: NodeId) {
+    let call = Call::exchange_clocks();
+    let _known_runs = timeout(ANSWER_WITHIN, peers.call(node, &call)).await;
+}
+
+async fn grant_near(env: &Env, store: &Store, peers: &Peers) {
     let schedule = store.grant_schedule();
     loop {
         let due = schedule.next_near().await;
