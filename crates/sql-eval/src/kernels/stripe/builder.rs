@@ -15,6 +15,10 @@ use crate::kernels::rows::KeyReader;
 
 /// The most bytes of a key and of its value up to the last needed column.
 const ROW_BYTES_MAX: usize = 16 << 10;
+/// The needed entries may have so many bytes for each row, and a few more in all. A stripe of wider ones would be too large
+/// for the cache, so each scan would build it in vain.
+const MEAN_ENTRY_BYTES_MAX: usize = 1 << 10;
+const SPARE_ENTRY_BYTES: usize = 4 << 10;
 
 /// Makes one stripe after the other, with at least the columns of one program.
 #[derive(Debug)]
@@ -30,6 +34,8 @@ pub struct StripeBuilder {
     heads: Vec<Range<usize>>,
     /// For each value column, its entry in each row. That is empty if the row has none.
     entries: Vec<Vec<Range<usize>>>,
+    /// The size of all these.
+    entry_bytes: usize,
     key_form: Arc<KeyForm>,
     key_reader: KeyReader,
     /// Decodes the columns of the key that have kernels into `row`.
@@ -55,6 +61,7 @@ impl StripeBuilder {
             keys: Vec::new(),
             heads: Vec::new(),
             entries: Vec::new(),
+            entry_bytes: 0,
             key_form: Arc::new(KeyForm::of(layout)),
             key_reader,
             key_decoder: layout.decoder_into(layout.key.len(), place),
@@ -80,11 +87,12 @@ impl StripeBuilder {
         self.bytes.clear();
         self.keys.clear();
         self.heads.clear();
+        self.entry_bytes = 0;
         self.entries.resize_with(self.ids.len(), Vec::new);
         self.entries.iter_mut().chain(self.key_entries.iter_mut().flatten()).for_each(Vec::clear);
     }
 
-    /// Adds a row whose key is above all before. `None` if the stripe is full, or the row is damaged or very wide. Then
+    /// Adds a row whose key is above all before. `None` if the stripe is full, the row is damaged, or rows are too wide. Then
     /// only [`StripeBuilder::restart`] may follow.
     pub fn push(&mut self, key: &[u8], value: &[u8]) -> Option<()> {
         let mut cursor = EntryCursor::new(value, 0, value.len(), self.columns.layout.key.len())?;
@@ -92,9 +100,13 @@ impl StripeBuilder {
         let head = start..start + cursor.position();
         for (id, entries) in self.ids.iter().zip(&mut self.entries) {
             let found = cursor.find(value, *id).ok()?;
-            entries.push(found.map_or(0..0, |at| start + at..start + cursor.position()));
+            let entry = found.map_or(0..0, |at| start + at..start + cursor.position());
+            self.entry_bytes += entry.len();
+            entries.push(entry);
         }
-        if key.len() + cursor.position() > ROW_BYTES_MAX || self.count() == Stripe::ROWS_MAX {
+        let is_too_wide = key.len() + cursor.position() > ROW_BYTES_MAX
+            || self.entry_bytes > SPARE_ENTRY_BYTES + (self.count() + 1) * MEAN_ENTRY_BYTES_MAX;
+        if is_too_wide || self.count() == Stripe::ROWS_MAX {
             return None;
         }
         self.bytes.extend_from_slice(&value[..cursor.position()]);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use datum::row::{KeyColumn, RowLayout, ValueColumn};
 use datum::{Datum, Result, Type};
 
 use super::random::{Generator, Row, operator};
@@ -137,6 +138,31 @@ fn skipped_stripes_have_no_row_that_passes() {
             }
         }
     }
+}
+
+#[test]
+fn a_builder_refuses_a_wide_column_early_but_takes_the_narrow_one_behind_it() {
+    let column = |ordinal, ty| ValueColumn { ordinal, id: ordinal + 1, ty, missing: Datum::Null };
+    let layout = Arc::new(RowLayout {
+        prefix: vec![b't'].into(),
+        shards: None,
+        buckets: None,
+        key: vec![KeyColumn::plain(0, Type::Int8)],
+        unique_prefix: None,
+        value: vec![column(1, Type::Text), column(2, Type::Int8)],
+        width: 3,
+    });
+    let rows_taken = |column: Expr| {
+        let program = Program { layout: layout.clone(), filter: None, output: Output::Rows(vec![column]) };
+        let mut builder = BatchRunner::new(Arc::new(program), None).unwrap().stripe_builder();
+        let push = |id: i64| {
+            let row = [Datum::Int8(id), Datum::text(format!("{id:2000}")), Datum::Int8(id)];
+            builder.push(&layout.encode_key(&row).unwrap(), &layout.encode_value(&row).unwrap())
+        };
+        (0..300).map_while(push).count()
+    };
+    assert_eq!(rows_taken(Expr::Column(1, Type::Text)), 4);
+    assert_eq!(rows_taken(Expr::Column(2, Type::Int8)), Stripe::ROWS_MAX);
 }
 
 #[test]
