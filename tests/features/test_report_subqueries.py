@@ -106,6 +106,11 @@ def test_a_report_reads_its_table_once_for_each_side(c, name):
     assert rows_read(plan) < scans * 6000 + 1000, plan
 
 
+def test_a_range_without_a_key_keeps_no_indexed_table_in_memory(c):
+    sql = "SELECT count(*) FROM events a LEFT JOIN events b ON b.id BETWEEN a.amount AND a.amount + 1"
+    assert re.search(r"on events b .*loops=6000", plan_of(c, sql))
+
+
 def test_a_page_and_a_fitting_index_keep_their_subqueries(c):
     for sql, rows_max in [
         (f"SELECT * FROM users u, LATERAL (SELECT * {OWN} ORDER BY amount LIMIT 1) e ORDER BY u.id LIMIT 3", 1000),

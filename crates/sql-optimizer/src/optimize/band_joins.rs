@@ -2,12 +2,15 @@
 //!
 //! Most pairs of equal keys lie outside of the band. So the side with the band's column is either kept in memory, where
 //! the executor searches it, or is read by a range of an index for each outer row.
+//!
+//! A join without an equation is planned as if it had no band: a nested loop cannot spill, so a wrong estimate would make
+//! the query fail.
 
 use datum::Result;
 use sql_eval::Expr;
 use sql_eval::join::Band;
 
-use super::join_cost::{BUILD_ROW_BYTES, Input};
+use super::join_cost::Input;
 use super::join_method::JoinMethod;
 use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
@@ -46,21 +49,13 @@ impl Lowering<'_, '_> {
             return None;
         }
         let keeping = |at: usize| {
-            let ((outer_rel, outer), (inner_rel, inner)) = (sides[1 - at], sides[at]);
+            let ((_, outer), (inner_rel, inner)) = (sides[1 - at], sides[at]);
             let own = Columns::of(inner_rel);
             Band::of(residual, &|id| own.contains(id))?;
             let key = |key: &[&Expr; 2]| SortKey { expr: key[at].clone(), desc: false, nulls_first: false };
             let group = planner.ties(inner.rows, &keys.iter().map(key).collect::<Vec<_>>());
             let joining = planner.hash_join(Input { is_scan: false, ..outer }, inner, rows).cost;
             let cost = joining + (outer.rows + inner.rows) * SEARCH;
-            if keys.is_empty() {
-                // A nested loop cannot spill, and few outer rows find their ranges sooner in an index.
-                let fits = inner.rows * BUILD_ROW_BYTES <= settings.hash_mem() as f64;
-                let by_index = outer.cost + outer.rows * planner.costs.indexed_run();
-                if !fits || (by_index < cost && self.is_bounded(outer_rel, inner_rel, residual)) {
-                    return None;
-                }
-            }
             let pays = group >= GROUP_ROWS_MIN && outer.rows * group >= PAIRS_MIN;
             pays.then_some(BandJoin { is_turned: at == 0, cost })
         };

@@ -26,7 +26,7 @@ const OUTPUT: f64 = 0.5;
 /// Nested loops test a pair.
 const PAIR: f64 = 0.3;
 /// The memory of a row with a few columns in a hash table.
-pub(super) const BUILD_ROW_BYTES: f64 = 128.0;
+const BUILD_ROW_BYTES: f64 = 128.0;
 /// A hash table spills, so a row of either side is written and read again.
 const SPILL: f64 = 1.5;
 /// A hash table with more rows is not sent to the leaseholders of a cluster, and not built by one shard.

@@ -91,7 +91,7 @@ impl Lowering<'_, '_> {
             pairing.output.cost = pairing.output.cost.min(cost);
         }
         let (both, mut band) = ([(left, inputs[0]), (right, inputs[1])], None);
-        if pinned.is_none() && !is_cut && !residual.is_empty() && placement.is_none() {
+        if pinned.is_none() && !is_cut && has_equality && !residual.is_empty() && placement.is_none() {
             let keys: Vec<[&Expr; 2]> = pairs.iter().map(|pair| [&pair.left, &pair.right]).collect();
             band = self.band_join(both, kind, (&keys, &residual), rows);
         }
@@ -122,7 +122,6 @@ impl Lowering<'_, '_> {
             return self.lookup_join(outer, &lookup, kind, &below, rows);
         }
         if pairs.is_empty()
-            && band.is_none()
             && allows(JoinMethod::Range)
             && let Some(lowered) = self.range_join(left, right, kind, &residual, needed, pinned)?
         {
@@ -130,7 +129,6 @@ impl Lowering<'_, '_> {
         }
         let joining = (pairing.output.cost - inputs[0].cost - inputs[1].cost).max(0.0);
         if pinned.is_none()
-            && (band.is_none() || !pairs.is_empty())
             && (self.planner.settings.nestloop || !pairing.is_hashed)
             && let Some(lowered) =
                 self.join_by_rescans((left, right), kind, on, needed, !pairs.is_empty(), joining)?
@@ -446,7 +444,7 @@ impl Lowering<'_, '_> {
 
     /// Whether conditions give the first column of an index of `inner` a lower and an upper bound from columns of
     /// `outer`.
-    pub(super) fn is_bounded(&self, outer: &Rel, inner: &Rel, on: &[Expr]) -> bool {
+    fn is_bounded(&self, outer: &Rel, inner: &Rel, on: &[Expr]) -> bool {
         let Rel::Scan { table, cols, .. } = scan_and_filter(inner).0 else { return false };
         let has_rows =
             |rows: f64| self.planner.decisions.is_pinned() || self.planner.table_rows(table) >= rows;
