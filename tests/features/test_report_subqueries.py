@@ -129,6 +129,7 @@ def test_a_subquery_that_becomes_a_join_keeps_the_order_for_a_limit(c, work_mem)
     assert c.execute(few).fetchall() == [(50, 1), (100, 1), (1, 1)]
     many = "SELECT id, (SELECT count(*) FROM events e WHERE e.amount = a.id) FROM events a ORDER BY id % 50, id LIMIT 3"
     assert c.execute(many).fetchall() == [(50, 1), (100, 1), (150, 1)]
+    assert plan_of(c, many).count("Sort Key") == 1
 
 
 def test_plans_follow_the_memory_of_hash_tables(c):

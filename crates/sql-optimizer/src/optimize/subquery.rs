@@ -211,7 +211,7 @@ pub(super) fn grouped_join(
         return Err((input, inner));
     };
     let mut exprs: Vec<(ColId, Expr)> = input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
-    let mut joined = left_join(input, groups, on);
+    let mut joined = left_join(planner, input, groups, on);
     let value = match (result, when.cloned()) {
         (GroupResult::Value(value), None) => value,
         (GroupResult::Value(value), Some(when)) => {
@@ -228,12 +228,25 @@ pub(super) fn grouped_join(
 }
 
 /// The join that takes the place of a subquery. A hash join may change the order of the rows, so that is restored.
-fn left_join(input: Rel, groups: Rel, on: Vec<Expr>) -> Rel {
+fn left_join(planner: &Planner<'_>, mut input: Rel, groups: Rel, on: Vec<Expr>) -> Rel {
     let keys = order_of(&input).map(<[SortKey]>::to_vec);
+    // Only a volatile call can tell in which order the rows reach the join.
+    if keys.is_some() && !varies(&input) && !planner.acts(&input) {
+        remove_sort(&mut input);
+    }
     let joined = Rel::Join { left: Box::new(input), right: Box::new(groups), kind: JoinKind::Left, on };
     match keys {
         Some(keys) => Rel::Sort { input: Box::new(joined), keys },
         None => joined,
+    }
+}
+
+/// Removes the sort that [`order_of`] has found.
+fn remove_sort(rel: &mut Rel) {
+    match rel {
+        Rel::Apply { input, .. } | Rel::Project { input, .. } => with_stack(|| remove_sort(input)),
+        Rel::Sort { input, .. } => *rel = std::mem::replace(&mut **input, Rel::unit()),
+        _ => {}
     }
 }
 
@@ -284,7 +297,8 @@ pub(super) fn grouped_results(
     let over_groups = |expr: &Expr| with_zero_counts(expr.replace_columns(&new_column), &aggs);
     let mut output: Vec<(ColId, Expr)> = input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
     output.extend(exprs.iter().map(|(id, expr)| (*id, over_groups(expr))));
-    let kept = filtered(left_join(input.clone(), groups, on), having.iter().map(over_groups).collect());
+    let kept =
+        filtered(left_join(planner, input.clone(), groups, on), having.iter().map(over_groups).collect());
     Some(Rel::Project { input: Box::new(kept), exprs: output })
 }
 
