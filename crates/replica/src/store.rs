@@ -639,6 +639,7 @@ impl Store {
     pub fn try_read_at_follower(&self, group: GroupId, request: &Request, mark: Option<Mark>) -> LocalRead {
         let replica = self.0.get(group).ok_or(WouldWait)?;
         match mark {
+            Some(_) if self.has_bad_disk() => Err(WouldWait),
             Some(mark) => replica.try_read_marked(request, mark),
             None => replica.try_read_closed(request).or_else(|WouldWait| {
                 replica.try_read_leased(request).inspect(|_| self.note_leased_read(&replica))

@@ -8,7 +8,7 @@ use super::Store;
 impl Store {
     /// See [`proto::RangeSender::mark_source`].
     pub fn mark_source(&self, group: GroupId, read: &ReadOptions) -> Option<(NodeId, u64)> {
-        self.0.get(group)?.mark_source(read)
+        self.0.get(group)?.mark_source(read).filter(|_| !self.has_bad_disk())
     }
 
     /// See [`proto::RangeSender::await_applied`].
@@ -24,7 +24,7 @@ impl Store {
         request: Request,
         mark: Mark,
     ) -> Option<Result<Response, KvError>> {
-        let replica = self.0.get(group)?;
+        let replica = self.0.get(group).filter(|_| !self.has_bad_disk())?;
         replica.read_marked(request, mark).await
     }
 }

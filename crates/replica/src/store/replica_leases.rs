@@ -93,8 +93,7 @@ impl Store {
             replica.clone()
         };
         let held = &self.0.held_leases;
-        let is_willing =
-            !held.is_draining.load(Ordering::SeqCst) && !held.has_bad_disk.load(Ordering::Relaxed);
+        let is_willing = !held.is_draining.load(Ordering::SeqCst) && !self.has_bad_disk();
         if is_willing {
             held.until.fetch_max(near.grant.until.wall, Ordering::SeqCst);
         }
@@ -135,9 +134,14 @@ impl Store {
         self.0.get(group).map(|replica| replica.replica_lease_holders(spans)).unwrap_or_default()
     }
 
-    /// While the disk is full or hangs, the followers on this node hold no near leases. The node may soon withdraw (SN1).
+    /// While the disk is full or hangs, the followers on this node hold no near leases and use no marks. The node may
+    /// soon withdraw (SN1).
     pub fn set_bad_disk(&self, has_bad_disk: bool) {
         self.0.held_leases.has_bad_disk.store(has_bad_disk, Ordering::Relaxed);
+    }
+
+    pub(super) fn has_bad_disk(&self) -> bool {
+        self.0.held_leases.has_bad_disk.load(Ordering::Relaxed)
     }
 
     /// Takes no more near leases, and waits until the present ones are over. The next grant of each gets its return as the

@@ -64,6 +64,20 @@ async fn a_follower_serves_the_last_commit_without_waiting_for_a_deferred_notice
     network.shutdown().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_follower_with_a_bad_disk_asks_for_no_mark_and_uses_none() {
+    let (network, leader, follower) = start(Bugs::default()).await;
+    let request = get("k");
+    let mark = mark(&leader, &follower, &request).await;
+    assert!(follower.await_applied(R1, mark.applied).await);
+    follower.set_bad_disk(true);
+    assert_eq!(follower.mark_source(R1, request.read_options().unwrap()), None);
+    assert_eq!(read(&follower, &request, mark).await, [None; 2]);
+    follower.set_bad_disk(false);
+    assert_eq!(read(&follower, &request, mark).await, [Some(true); 2]);
+    network.shutdown().await;
+}
+
 /// What a follower that misses a commit answers under a later mark.
 async fn read_behind(bugs: Bugs) -> [Option<bool>; 2] {
     let (network, leader, follower) = start(bugs).await;
