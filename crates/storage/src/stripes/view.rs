@@ -4,6 +4,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 use base::{Key, Span, Timestamp};
+use parking_lot::MutexGuard;
 
 use super::Stripes;
 use super::map::{Cached, Size, Stripe, StripeMap};
@@ -15,6 +16,8 @@ const WASTED_FILLS_MAX: u8 = 2;
 const BORDER_PARTS: usize = 8;
 /// A stripe takes about so many times as long from the engine as from the cache.
 const ENGINE_WEIGHT: usize = 16;
+/// The division of a span lets writers have the lock after so many stripes.
+const LOCKED_STRIPES_MAX: usize = 256;
 
 /// What a stripe caches. Only the scans know its type.
 pub type Content = Arc<dyn Any + Send + Sync>;
@@ -179,36 +182,42 @@ impl StripeView<'_> {
     /// About `count` parts of the span that take about the same time, cut at the borders of stripes. `None` unless
     /// stripes of a known size cover it.
     pub fn divide(&self, span: &Span, count: usize) -> Option<Vec<Span>> {
+        let borders = self.weighted_borders(span)?;
+        let total = borders.last()?.1;
+        let mut parts = Vec::with_capacity(count);
+        let mut rest = span.clone();
+        for (end, passed) in borders {
+            if passed * count >= total * (parts.len() + 1) && end < span.end {
+                parts.push(Span::new(std::mem::replace(&mut rest.start, end.clone()), end));
+            }
+        }
+        parts.push(rest);
+        Some(parts)
+    }
+
+    /// The ascending ends of the stripes that cover the span, each with the weight of all up to it. Writes may change
+    /// the stripes meanwhile, which only makes the weights less exact.
+    fn weighted_borders(&self, span: &Span) -> Option<Vec<(Key, usize)>> {
         let weight = |stripe: &Stripe| match stripe.size {
             _ if stripe.cached.is_some() => Some(1),
             Size::Small | Size::Full => Some(ENGINE_WEIGHT),
             Size::Uncut => Some(4 * ENGINE_WEIGHT),
             Size::Unbounded => None,
         };
-        let state = self.stripes.state.lock();
-        let mut total = 0;
-        let mut covered = &span.start;
-        for (start, stripe) in state.map.overlapping(span) {
-            total += weight(stripe).filter(|_| start <= covered)?;
-            covered = &stripe.end;
-        }
-        if *covered < span.end {
-            return None;
-        }
-        let mut parts = Vec::with_capacity(count);
-        let mut rest = span.clone();
-        let mut passed = 0;
-        for (_, stripe) in state.map.overlapping(span) {
-            passed += weight(stripe)?;
-            if passed * count >= total * (parts.len() + 1) && stripe.end < span.end {
-                parts.push(Span::new(
-                    std::mem::replace(&mut rest.start, stripe.end.clone()),
-                    stripe.end.clone(),
-                ));
+        let (mut borders, mut total, mut rest) = (Vec::new(), 0, span.clone());
+        while rest.start < rest.end {
+            borders.reserve(LOCKED_STRIPES_MAX);
+            let state = self.stripes.state.lock();
+            let mut covered = &rest.start;
+            for (start, stripe) in state.map.overlapping(&rest).take(LOCKED_STRIPES_MAX) {
+                total += weight(stripe).filter(|_| start <= covered)?;
+                covered = &stripe.end;
+                borders.push((covered.clone(), total));
             }
+            rest.start = (*covered > rest.start).then(|| covered.clone())?;
+            MutexGuard::unlock_fair(state);
         }
-        parts.push(rest);
-        Some(parts)
+        Some(borders)
     }
 
     /// CC2

@@ -390,3 +390,13 @@ fn parts_end_at_the_borders_of_stripes() {
     let borders: Vec<Key> = (0..20).map(|stripe| key(0, 10 * stripe + 9).next()).collect();
     assert!(parts.windows(2).all(|pair| pair[0].end == pair[1].start && borders.contains(&pair[0].end)));
 }
+
+#[test]
+fn many_stripes_are_divided_evenly() {
+    let mut world = World::new(16 << 20, 2, 8);
+    world.put(0, 0..1_200);
+    assert_eq!([(); 6].map(|()| world.cached_rows(0, 1))[5], 1_200);
+    let parts = world.cached.snapshot().unwrap().stripes().unwrap().divide(&span(0, 0..1_200), 2).unwrap();
+    assert_eq!(parts.len(), 2);
+    assert!(span(0, 550..650).contains(parts[0].end.as_bytes()) && parts[0].end == parts[1].start);
+}
