@@ -71,6 +71,8 @@ pub(super) struct Cached {
     /// When it was stored or last read.
     pub used: u64,
     pub was_read: bool,
+    /// With further columns it was too large. So it is not extended, but replaced once it is unused.
+    pub is_full: bool,
 }
 
 impl Stripe {

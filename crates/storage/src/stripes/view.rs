@@ -58,6 +58,8 @@ pub struct Filling {
     pub is_small: bool,
     /// The content and its size in bytes. `None` unless all keys were settled (CC1).
     pub content: Option<(Content, usize)>,
+    /// It has no content because that would be too large.
+    pub is_too_large: bool,
     /// The timestamp of the scan.
     pub read_ts: Timestamp,
 }
@@ -141,7 +143,7 @@ impl StripeView<'_> {
 
     /// Makes a stripe of what a scan of the span `scanned` has read.
     pub fn store(&self, filling: Filling, scanned: &Span) {
-        let Filling { span, is_small, content, read_ts } = filling;
+        let Filling { span, is_small, content, is_too_large, read_ts } = filling;
         self.stripes.change(|state| {
             if !state.is_watching {
                 return;
@@ -151,8 +153,14 @@ impl StripeView<'_> {
             let now = map.tick();
             stripe.visit(now);
             if let Some((content, bytes)) = content.filter(|_| self.has_seen(&stripe)) {
-                stripe.cached =
-                    Some(Cached { content, bytes, settled_ts: read_ts, used: now, was_read: false });
+                stripe.cached = Some(Cached {
+                    content,
+                    bytes,
+                    settled_ts: read_ts,
+                    used: now,
+                    was_read: false,
+                    is_full: false,
+                });
                 // The keys are as they were when the earlier content was made.
                 if let Some((start, old)) = map.at(span.start.as_bytes())
                     && (start, &old.end) == (&span.start, &span.end)
@@ -162,6 +170,12 @@ impl StripeView<'_> {
                 }
                 self.stripes.limits.filled.inc();
             } else if map.overlapping(&span).any(|(_, old)| old.cached.is_some()) {
+                if let Some((start, old)) = map.starting_from_mut(&span.start).next()
+                    && *start == span.start
+                    && let Some(cached) = &mut old.cached
+                {
+                    cached.is_full |= is_too_large;
+                }
                 return;
             }
             map.split(&span.start);
@@ -247,7 +261,9 @@ impl StripeView<'_> {
         // It evicts only what no scan has used while two have passed here. So a scan of a table that does not fit keeps
         // the stripes at its start.
         let before = stripe.visits[1];
+        let is_taken = stripe.cached.as_ref().is_some_and(|cached| cached.is_full && cached.used >= before);
         if would_split
+            || is_taken
             || is_hot
             || !self.has_seen(stripe)
             || !map.make_room(self.stripes.limits.bytes_max, before)
@@ -255,7 +271,7 @@ impl StripeView<'_> {
             return Stretch::Plain(end);
         }
         let cached = map.at(rest.start.as_bytes()).and_then(|(_, stripe)| stripe.cached.as_ref());
-        let known = cached.map(|cached| cached.content.clone());
+        let known = cached.filter(|cached| !cached.is_full).map(|cached| cached.content.clone());
         // Otherwise the rows that exceed a stripe would make ever more small ones.
         if known.is_none()
             && let Some((next_start, next)) = map.at(end.as_bytes())

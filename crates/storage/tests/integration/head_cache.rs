@@ -170,7 +170,13 @@ fn look_at_stripe(snapshot: &Arc<dyn Snapshot>, key: &[u8]) -> bool {
         Stretch::Fill { .. } => {
             let content = Some((Arc::new(expected) as Content, 100));
             stripes.store(
-                Filling { span: span.clone(), is_small: false, content, read_ts: Timestamp::ZERO },
+                Filling {
+                    span: span.clone(),
+                    is_small: false,
+                    content,
+                    is_too_large: false,
+                    read_ts: Timestamp::ZERO,
+                },
                 &span,
             );
         }

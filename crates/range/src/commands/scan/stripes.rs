@@ -226,9 +226,11 @@ impl Pass {
         }
         let (count, bytes) = (stripe.count(), stripe.memory_bytes());
         let stripe = Arc::new(stripe);
-        let content = (is_settled && bytes <= STRIPE_BYTES_MAX).then(|| (stripe.clone() as Content, bytes));
+        let is_too_large = bytes > STRIPE_BYTES_MAX;
+        let content = (is_settled && !is_too_large).then(|| (stripe.clone() as Content, bytes));
         let is_small = !is_cut && 2 * count < rows_max;
-        view.store(Filling { span: span.clone(), is_small, content, read_ts: self.at.read_ts }, &long.span);
+        let read_ts = self.at.read_ts;
+        view.store(Filling { span: span.clone(), is_small, content, is_too_large, read_ts }, &long.span);
         let (_, full_at) = self.run_program(|_, runner| runner.push_stripe(stripe, 0..count))?;
         self.turn_keys = if is_cut { rows_max as u64 } else { 1 + count as u64 };
         let rest = self.rest_after_stripes(full_at.as_ref(), span.end);

@@ -14,7 +14,7 @@ use sql_eval::{Expr, Program, function};
 use storage::keys::{mvcc_span, version_key};
 use storage::mvcc::write::{put_intent, put_version, remove_intent};
 use storage::sorted::Sorted;
-use storage::stripes::StripeLimits;
+use storage::stripes::{Content, Filling, Stretch, StripeLimits};
 use storage::{Engine, HeadCache, MemEngine, Reader, Snapshot, Space, WriteBatch};
 
 use crate::commands::scan::{Pass, Progress, Source};
@@ -399,4 +399,23 @@ fn many_stripes_are_divided_evenly() {
     let parts = world.cached.snapshot().unwrap().stripes().unwrap().divide(&span(0, 0..1_200), 2).unwrap();
     assert_eq!(parts.len(), 2);
     assert!(span(0, 550..650).contains(parts[0].end.as_bytes()) && parts[0].end == parts[1].start);
+}
+
+#[test]
+fn a_stripe_without_room_for_more_columns_is_not_filled_again_until_it_is_unused() {
+    let (world, keys, read_ts) = (World::new(1 << 20, 10, 40), span(0, 0..10), Timestamp::ZERO);
+    world.cached.snapshot().unwrap().stripes().unwrap().note(&keys);
+    let snapshot = world.cached.snapshot().unwrap();
+    let view = snapshot.stripes().unwrap();
+    for content in [Some((Arc::new(1_u8) as Content, 100)), None] {
+        let is_too_large = content.is_none();
+        view.store(Filling { span: keys.clone(), is_small: false, content, is_too_large, read_ts }, &keys);
+    }
+    let next = |serves: bool| view.next(&keys, read_ts, 1, &|_: &Content| serves);
+    for is_used in [true, true, true, false] {
+        assert!(!is_used || matches!(next(true), Stretch::Cached { .. }));
+        assert!(matches!(next(false), Stretch::Plain(_)));
+        view.note(&keys);
+    }
+    assert!(matches!(next(false), Stretch::Fill { known: None, .. }));
 }
