@@ -24,6 +24,11 @@ base::threshold! {
     SPARSE_KEY_GAP: u64 = 4096, Count "pushdown.sparse_key_gap", drawn 0..=4;
 }
 
+/// Whether the filters of so many values have reached their greatest size.
+pub(super) fn are_filters_full(values: usize) -> bool {
+    (values * size_of::<u64>()) as u64 >= COLLECTED_BYTES_MAX.get()
+}
+
 /// The keys of a build side so far. They are collected even if its rows go to disk.
 pub(super) struct BuildKeys {
     /// For each key that is a column of the probe side: its number, that column, and its values.

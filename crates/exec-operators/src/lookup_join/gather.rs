@@ -15,6 +15,7 @@ use sql::plan::{Demand, LookupSizes, Plan};
 use super::key_scan::{KeyScan, KeySet};
 use super::{Current, LookupJoin, Open};
 use crate::held_error::HeldError;
+use crate::key_filters::are_filters_full;
 use crate::{BATCH_BYTES, Cx, batch_bytes};
 
 /// The memory of a left row's key, beside its values.
@@ -119,7 +120,8 @@ impl Gathered {
             self.batches.push_back(current);
             let has_room = self.memory.is_half_free_after(bytes) && self.memory.grow(bytes).is_ok();
             let expected = match_bytes.saturating_mul(keys.count() as u64);
-            if !has_room || self.memory.bytes().saturating_add(expected) >= bytes_max(cx) {
+            let is_full = !has_room || are_filters_full(keys.count() * join.lookup.keys.len());
+            if is_full || self.memory.bytes().saturating_add(expected) >= bytes_max(cx) {
                 return Ok(keys);
             }
             cx.yield_point().await?;
