@@ -208,7 +208,7 @@ impl KeyScan {
         if let Some(profile) = cx.profile_of(node_id(plan)) {
             profile.scanned_keys += count;
         }
-        matches.group();
+        matches.group(cx).await?;
         Ok(Some(matches))
     }
 

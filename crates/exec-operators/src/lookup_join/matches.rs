@@ -17,6 +17,10 @@ use crate::{BATCH_ROWS, Cx, row_bytes};
 
 /// A lookup that may stop early reads so many times more rows in each step.
 const PIECE_GROWTH: usize = 4;
+/// So many rows are grouped between two yield points.
+const GROUPED_ROWS: usize = 1 << 16;
+/// The table's rows of one key are sorted without a yield point. With more, the scan is dropped.
+const SORTED_ROWS_MAX: usize = 1 << 15;
 
 pub(super) struct Matches {
     scan: Arc<KeyScan>,
@@ -25,7 +29,7 @@ pub(super) struct Matches {
     rows: Batch,
     /// For each row, the number of its key and its position. [`Matches::group`] sorts them.
     entries: Vec<(u32, u32)>,
-    /// The entries of each key.
+    /// The entries of each key. Before [`Matches::group`], only their number is right.
     ranges: Vec<Range<usize>>,
     /// Those of the current key that are left, and how many of them come next.
     rest: Range<usize>,
@@ -56,6 +60,10 @@ impl Matches {
         let mut bytes = 0;
         for row in page.rows() {
             if let Some(number) = self.keys.number(&row[..self.scan.key_width]) {
+                self.ranges[number].end += 1;
+                if self.scan.table.is_some() && self.ranges[number].end > SORTED_ROWS_MAX {
+                    return false;
+                }
                 self.entries.push((number as u32, self.rows.len() as u32));
                 self.rows.push_row(row);
                 bytes += row_bytes(row);
@@ -66,14 +74,23 @@ impl Matches {
             && self.memory.grow(bytes).is_ok()
     }
 
-    /// After the last page.
-    pub fn group(&mut self) {
-        self.entries.sort_unstable();
+    /// After the last page. The rows of a key keep their order.
+    pub async fn group(&mut self, cx: &mut Cx<'_>) -> Result<()> {
         let mut start = 0;
-        for own in self.entries.chunk_by(|a, b| a.0 == b.0) {
-            self.ranges[own[0].0 as usize] = start..start + own.len();
-            start += own.len();
+        for range in &mut self.ranges {
+            let count = std::mem::replace(range, start..start).len();
+            start += count;
         }
+        let found = std::mem::replace(&mut self.entries, vec![(0, 0); start]);
+        for some in found.chunks(GROUPED_ROWS) {
+            for entry in some {
+                let range = &mut self.ranges[entry.0 as usize];
+                self.entries[range.end] = *entry;
+                range.end += 1;
+            }
+            cx.yield_point().await?;
+        }
+        Ok(())
     }
 
     /// Whether [`Matches::next`] may be called. After a move of the snapshot only rows that are in the read set are left,
