@@ -112,6 +112,9 @@ impl Snapshot for RocksSnapshot {
         if options.bypass_cache {
             read.fill_cache(false);
         }
+        if options.skipped_max > 0 {
+            read.set_max_skippable_internal_keys(options.skipped_max);
+        }
         let inner = &*self.0;
         read.set_snapshot(&*inner.snapshot);
         let family = inner.shared.column_family(space)?;

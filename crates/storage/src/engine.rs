@@ -288,6 +288,9 @@ pub struct CursorOptions {
     /// The user reads only at or above this timestamp. So the cursor may leave out a version that a newer one at or
     /// below it hides, and a tombstone at or below it with all older versions. Only in [`Space::Mvcc`].
     pub since: Option<Timestamp>,
+    /// A move may fail with [`Error::Io`] rather than pass more deleted entries than this. 0 is no limit. Only in
+    /// [`Space::Local`].
+    pub skipped_max: u64,
 }
 
 impl CursorOptions {

@@ -12,6 +12,9 @@ base::threshold! {
     INTENTS_MAX: usize = 256, Count "marks.intents", drawn 1..=8;
 }
 
+/// A mark gives up its search for intents after so many entries of resolved ones in a row. They stay until a compaction.
+const SKIPPED_MAX: u64 = 1 << 15;
+
 /// The replica adds the applied index to the answer.
 pub(crate) async fn execute(core: &Core, request: MarkRequest) -> Result<Response, KvError> {
     let MarkRequest { span, read, .. } = request;
@@ -33,11 +36,9 @@ pub(crate) async fn execute(core: &Core, request: MarkRequest) -> Result<Respons
     core.narrow(&mut at, &ReadOptions { begun: Some(begun), ..read });
     // The follower may apply the resolution of such an intent before it reads. The version would lie above the limit,
     // although its commit was acknowledged before the reader began.
-    let intents_max = INTENTS_MAX.get();
-    let intents =
-        Reader::new(snapshot).intents_in(&span, None, intents_max).map_err(|e| e.into_kv(core.id))?;
-    let is_clean = intents.len() < intents_max
-        && intents.iter().all(|(_, intent)| intent.prepare_ts > at.uncertainty_limit);
+    let is_clean = Reader::new(snapshot)
+        .has_only_intents_above(&span, at.uncertainty_limit, INTENTS_MAX.get(), SKIPPED_MAX)
+        .map_err(|e| e.into_kv(core.id))?;
     let limit = (is_clean || planted::on(Bug::MarkIgnoresIntents)).then_some(at.uncertainty_limit);
     Ok(Response::Mark(Mark { applied: 0, limit }))
 }

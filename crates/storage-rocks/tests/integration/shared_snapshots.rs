@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use base::Timestamp;
+use base::{Key, Span, Timestamp};
 use storage::keys::{intent_key, version_key};
-use storage::{CursorOptions, Engine, Snapshot, Space, WriteBatch};
+use storage::mvcc::write::remove_intent;
+use storage::{CursorOptions, Engine, Reader, Snapshot, Space, WriteBatch};
 use storage_rocks::{Options, open};
 use tempfile::TempDir;
 
@@ -118,4 +119,19 @@ fn a_cursor_keeps_to_its_own_bounds_after_one_with_others() {
             _ => assert!(expected.is_empty()),
         }
     }
+}
+
+#[test]
+fn a_search_for_intents_gives_up_at_many_removed_ones_and_leaves_its_snapshot_usable() {
+    let dir = TempDir::new().unwrap();
+    let engine = open(dir.path(), &Options::default()).unwrap().data;
+    let mut batch = WriteBatch::new();
+    (1..100_u8).for_each(|key| remove_intent(&mut batch, &[b'k', key]));
+    engine.write(&batch).unwrap();
+    let reader = Reader::new(engine.snapshot().unwrap());
+    let span = Span::new(Key::from(&b"k"[..]), Key::from(&b"l"[..]));
+    let is_known =
+        |skipped_max| reader.has_only_intents_above(&span, Timestamp::ZERO, 8, skipped_max).unwrap();
+    assert_eq!([10, 1_000].map(is_known), [false, true]);
+    assert_eq!((engine.damage(), engine.io_errors()), (None, 0));
 }

@@ -69,6 +69,29 @@ impl Reader {
         Ok(out)
     }
 
+    /// Whether all intents in the span are known to be prepared above `ts`. It gives up at `intents_max` intents, and
+    /// at `skipped_max` removed entries in a row.
+    pub fn has_only_intents_above(
+        &self,
+        span: &Span,
+        ts: Timestamp,
+        intents_max: usize,
+        skipped_max: u64,
+    ) -> Result<bool> {
+        let (lower, upper) = intent_marks_span(span);
+        let options = CursorOptions { skipped_max, ..CursorOptions::within(lower, upper) };
+        let (mut count, mut is_known) = (0, true);
+        let walked = self.marks_within(span, options, |key, _| {
+            count += 1;
+            is_known = count < intents_max && self.marked(&key)?.prepare_ts > ts;
+            Ok(is_known)
+        });
+        match walked {
+            Err(Error::Io(_)) => Ok(false),
+            other => other.map(|()| is_known),
+        }
+    }
+
     /// Keys in the span with intents of any transaction, in order, at most `max`.
     pub fn keys_with_intents(&self, span: &Span, max: usize) -> Result<Vec<Key>> {
         let mut out = Vec::new();
@@ -143,8 +166,18 @@ impl Reader {
     }
 
     /// Calls `each` with the marked keys of the span and the owners of their intents, until it returns false.
-    fn marks(&self, span: &Span, mut each: impl FnMut(Key, TxnId) -> Result<bool>) -> Result<()> {
-        self.walk(span, intent_marks_span(span), |beside, value| match beside {
+    fn marks(&self, span: &Span, each: impl FnMut(Key, TxnId) -> Result<bool>) -> Result<()> {
+        let (lower, upper) = intent_marks_span(span);
+        self.marks_within(span, CursorOptions::within(lower, upper), each)
+    }
+
+    fn marks_within(
+        &self,
+        span: &Span,
+        options: CursorOptions,
+        mut each: impl FnMut(Key, TxnId) -> Result<bool>,
+    ) -> Result<()> {
+        self.walk(span, options, |beside, value| match beside {
             Beside::IntentMark(key) => match value.try_into() {
                 Ok(owner) => each(key, TxnId::from_bytes(owner)),
                 Err(_) => Err(Error::Corrupt("the mark of an intent has no valid transaction id".into())),
@@ -155,7 +188,8 @@ impl Reader {
 
     /// Calls `each` with the records of the span, until it returns false.
     fn records(&self, span: &Span, mut each: impl FnMut(Key, TxnId, TxnRecord) -> bool) -> Result<()> {
-        self.walk(span, records_span(span), |beside, value| match beside {
+        let (lower, upper) = records_span(span);
+        self.walk(span, CursorOptions::within(lower, upper), |beside, value| match beside {
             Beside::Record(anchor, txn) => Ok(each(anchor, txn, TxnRecord::decode(value)?)),
             Beside::IntentMark(_) => {
                 Err(Error::Corrupt("there is a mark of an intent among the records".into()))
@@ -166,13 +200,13 @@ impl Reader {
     fn walk(
         &self,
         span: &Span,
-        (lower, upper): (Vec<u8>, Vec<u8>),
+        options: CursorOptions,
         mut each: impl FnMut(Beside, &[u8]) -> Result<bool>,
     ) -> Result<()> {
         if span.is_empty() {
             return Ok(());
         }
-        let mut cursor = self.snapshot().cursor(Space::Local, CursorOptions::within(lower, upper))?;
+        let mut cursor = self.snapshot().cursor(Space::Local, options)?;
         let mut more = cursor.seek_to_first()?;
         while more && each(decode_beside(cursor.key())?, cursor.value())? {
             more = cursor.next()?;
