@@ -138,6 +138,22 @@ def test_a_sum_stays_the_same_beside_transfers(url, c):
         writer.join()
 
 
+def test_a_scan_that_meets_an_intent_gives_way_to_the_lookups(start, monkeypatch):
+    monkeypatch.setenv("HOLDFAST_TEST_THRESHOLDS", "*=default,commit.cleanup_delay=60000")
+    monkeypatch.setenv("HOLDFAST_TEST_DISPOSABLE_NODE", "1")
+    with connect(fill(start().url())) as c:
+        c.execute("SET CLUSTER SETTING kv.raft_groups.enabled = off")
+        c.execute("ALTER TABLE items SPLIT AT VALUES (3700)")
+        # This resolves the intents of the load.
+        c.execute("SELECT sum(v) FROM items")
+        [(before,)] = by_lookups(c, SPARSE)
+        assert scanned_keys(c, SPARSE) > 1000
+        # A commit in two ranges leaves intents. No lookup reaches that of row 4000.
+        c.execute("UPDATE items SET v = v + 5 WHERE id IN (3400, 4000)")
+        assert scanned_keys(c, SPARSE) == 0
+        assert c.execute(SPARSE).fetchall() == [(before + 5,)]
+
+
 @pytest.mark.debug_build
 def test_the_planted_bugs_are_found(start, monkeypatch):
     monkeypatch.setenv("HOLDFAST_TEST_PLANT", "KeyScanInTableOrder,KeyScanNotRead")

@@ -83,7 +83,8 @@ base::threshold! {
     PAGE_BYTES: u64 = 1 << 20, Bytes "txn.page_bytes", drawn 256..=(16 << 10);
     /// How long the clean-up after commits is collected, so that one command serves many transactions.
     CLEANUP_DELAY: Duration = Duration::from_millis(50), Time "commit.cleanup_delay",
-        drawn Duration::from_millis(1)..=Duration::from_millis(20);
+        drawn Duration::from_millis(1)..=Duration::from_millis(20),
+        pinned Duration::from_secs(1)..=Duration::from_secs(60);
     /// The commits that wait for their clean-up. The intents of further ones are resolved by readers and by recovery.
     JANITOR_QUEUE_MAX: usize = 4_096, Count "commit.cleanup_queue", drawn 2..=64;
     /// The new unique keys that one transaction claims. For further ones it only waits for the claims of others.
