@@ -13,6 +13,7 @@ import pytest
 
 import harness
 from harness import ROOT, Certs, levels, psql
+from harness.clusters import allow_follower_reads
 
 pytest_plugins = ["harness.plugin", "backup.stores"]
 # `package` needs built packages, and runs only if it is named. `fuzz` is written in Rust.
@@ -99,13 +100,20 @@ def secure_node(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def trio(tmp_path_factory):
-    """Three secure nodes shared by the tests of one worker. The first leads all ranges, and grants no replica leases."""
+    """Three secure nodes shared by the tests of one worker. The first leads all ranges."""
     zones = ["zone=z0", "zone=z1", "zone=z2"]
     with harness.cluster(3, secure=True, localities=zones, folder=tmp_path_factory.mktemp("trio")) as nodes:
         nodes.await_replicas()
-        nodes.keep_reads_at_leaseholders()
         first = nodes.index(nodes.pin_leases())
         yield nodes[first:] + nodes[:first]
+
+
+@pytest.fixture(scope="module")
+def reads_at_leaseholders(trio):
+    """For a file that counts what reads through the other nodes of `trio` cost. No follower serves them meanwhile."""
+    allow_follower_reads(trio, False)
+    yield
+    allow_follower_reads(trio, True)
 
 
 @pytest.fixture

@@ -14,6 +14,7 @@ import psycopg
 
 import harness
 from harness import Node, eventually
+from harness.clusters import allow_follower_reads
 
 from .workloads import Client, Workload, load
 
@@ -37,7 +38,6 @@ def start(binary: str) -> Iterator[list[Node]]:
     zones = ["zone=a", "zone=b", "zone=c"]
     with harness.cluster(3, binary=binary, localities=zones, flags=["--range-max-requests", "0"], env=ENV) as nodes:
         nodes.await_replicas()
-        nodes.keep_reads_at_leaseholders()
         leader = nodes.pin_leases()
         load(leader)
         yield sorted(nodes, key=lambda node: node is not leader)
@@ -45,6 +45,8 @@ def start(binary: str) -> Iterator[list[Node]]:
 
 def measure(nodes: list[Node], workload: Workload) -> dict[str, int]:
     leader, gateway, _ = nodes
+    # A replica lease would hide what a repeated read costs. Writes run with the defaults.
+    allow_follower_reads(nodes, not all(statement.text.startswith(b"SELECT") for statement in workload.statements))
     eventually(lambda: {row["leaseholder"] for row in leader.records("SHOW RANGES")} == {leader.id}, what="one node leads all ranges")
     trips = []
     samples = []

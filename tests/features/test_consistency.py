@@ -9,6 +9,8 @@ from psycopg import errors
 
 from harness import eventually
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 FOLLOWER_READS = "SET default_transaction_use_follower_reads = on"
 SET_TOKEN = "SELECT set_config('read_after', %s, true)"
 CLOCK = "extract(epoch FROM clock_timestamp()) * 1e9"

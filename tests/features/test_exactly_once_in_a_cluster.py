@@ -11,6 +11,8 @@ from test_exactly_once import COMMITTED, ONCE, PAY, READ_COMMITTED, TABLE, TOO_O
 
 from harness import eventually, psql
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 STATUS = "SELECT holdfast_commit_status(%s)"
 
 

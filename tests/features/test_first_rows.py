@@ -5,6 +5,8 @@ import re
 import psycopg
 import pytest
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 
 ROWS, RANGES = 3000, 3
 TABLES = f"""

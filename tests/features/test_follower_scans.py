@@ -1,8 +1,11 @@
 """A long query reads at the replicas of its own node, and sees each commit before it."""
 
 import psycopg
+import pytest
 
 from harness import psql
+
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
 
 ROWS = 12_000
 SCHEMA = f"""
@@ -46,6 +49,6 @@ def test_a_report_runs_at_the_follower_and_is_never_stale(trio, urls):
             plan = "\n".join(line for (line,) in reader.execute(f"EXPLAIN ANALYZE {REPORT}"))
             assert "Total Local Reads" in plan and "Total Remote Reads" not in plan, plan
         finally:
-            # The other tests of these nodes count their far reads.
+            # As the fixture has left it.
             for node in trio:
                 switch(node, False)

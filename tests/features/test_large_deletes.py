@@ -5,6 +5,8 @@ import pytest
 
 from harness import holdfast
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 TABLES = """
     CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE, name text, open bool, tags int[], extra int, kept bool, wide text);
     CREATE INDEX ON t (lower(name)) INCLUDE (extra) WHERE open;

@@ -11,6 +11,8 @@ from compare import routines
 from harness import eventually
 from harness.far import LEVELS, await_waiter, database_of, session_at
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 SCHEMA = """
     CREATE TABLE item (id int PRIMARY KEY, price int);
     CREATE TABLE total (item int PRIMARY KEY, amount int);

@@ -5,6 +5,8 @@ import re
 import psycopg
 import pytest
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 TABLES = """
 CREATE TABLE orders (id int PRIMARY KEY, status text, shop int, placed int, note text);
 CREATE INDEX ON orders (status, placed DESC);

@@ -107,6 +107,7 @@ def site():
         yield Site(nodes)
 
 
+@pytest.mark.usefixtures("reads_at_leaseholders")
 def test_a_follower_serves_reads_until_the_setting_is_turned_off(trio, urls):
     def where_read():
         [[[plan]]] = far.execute("EXPLAIN (ANALYZE, FORMAT JSON) SELECT * FROM note WHERE id = 1").fetchall()

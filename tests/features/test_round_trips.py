@@ -8,6 +8,8 @@ import pytest
 
 from harness import psql
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 SCHEMA = """
     CREATE TABLE author (id int PRIMARY KEY, email text UNIQUE, name text UNIQUE, born int);
     CREATE TABLE book (id int PRIMARY KEY, author int, price int, UNIQUE (author, id));

@@ -10,6 +10,8 @@ import pytest
 from harness import eventually, psql
 from harness.far import await_waiter, database_of, session_at, start_trio
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 SCHEMA = """
     CREATE TABLE item (id int PRIMARY KEY, price int);
     CREATE TABLE offer (id int PRIMARY KEY, item int, price int);

@@ -3,6 +3,8 @@
 import psycopg
 import pytest
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 # The times span the nights in which Berlin and Lord Howe Island turn their clocks back.
 EVENTS = """
 CREATE TABLE events (id int PRIMARY KEY, at timestamptz, day date, visitor int, code char(3), price numeric, props jsonb);

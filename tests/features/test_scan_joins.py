@@ -7,6 +7,8 @@ import pytest
 
 from harness import psql
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 TABLES = """
 CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
 CREATE TABLE facts (id int PRIMARY KEY, k int, big bigint, tag varchar(9), code char(4), price numeric(9, 1), day date, v int);

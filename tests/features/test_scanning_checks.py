@@ -8,6 +8,8 @@ import pytest
 
 from harness.far import LEVELS, await_waiter, database_of, session_at, start_trio
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 SCHEMA = """
     CREATE EXTENSION btree_gist;
     CREATE TABLE room (id int, open int4range, PRIMARY KEY (id, open WITHOUT OVERLAPS));

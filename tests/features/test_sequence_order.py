@@ -13,6 +13,8 @@ import pytest
 from harness import eventually, psql
 from harness.postgres import postgres_18
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 CALLS = 'holdfast_rpc_calls_total{kind="sequence"}'
 ORDERS = "CREATE TABLE orders (id bigserial PRIMARY KEY, n int)"
 SEQUENCE = "'orders_id_seq'"

@@ -7,6 +7,8 @@ import pytest
 
 from harness import eventually, psql
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 # `#` is where the options go.
 SCHEMA = """
     CREATE TABLE customer (tenant int, id int, code int, name text COLLATE "sv-x-icu", PRIMARY KEY (tenant, id)) #;

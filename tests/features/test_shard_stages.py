@@ -7,6 +7,8 @@ import pytest
 
 from harness import eventually, psql
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 # `#` is where the options go. `visit` has no primary key.
 SCHEMA = """
     CREATE TABLE account (tenant int PRIMARY KEY, country int, plan int) #;

@@ -5,6 +5,8 @@ import pytest
 
 from harness import eventually
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 ROWS = 2_000
 FILL = f"INSERT INTO t SELECT id, id % 10, 'note ' || id % 3 FROM generate_series(1, {ROWS}) id"
 REPORT = "SELECT count(*), sum(n), max(note) FROM t"

@@ -9,6 +9,8 @@ from psycopg import errors
 from harness import psql
 from harness.far import await_waiter
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 TABLES = ["shop", "customer", "item", "orders", "line", "note", "audit", "stock", "address", "mail"]
 SCHEMA = """
     CREATE TABLE shop (id int PRIMARY KEY);

@@ -145,8 +145,7 @@ class Cluster(Sequence[Node]):
 
     def keep_reads_at_leaseholders(self) -> None:
         """For tests of what a read at another node costs. Otherwise followers serve long queries, and the tables that they mostly read."""
-        self.leader().sql("SET CLUSTER SETTING kv.replica_leases.enabled = off")
-        self.leader().sql("SET CLUSTER SETTING kv.follower_scans.enabled = off")
+        allow_follower_reads([self.leader()], False)
 
     def await_replicas(self, seconds: float = 60) -> None:
         """Waits until each range has all its replicas. Only then does a new cluster survive the loss of any node."""
@@ -249,3 +248,10 @@ class Cluster(Sequence[Node]):
 def thresholds_of(env: Mapping[str, str]) -> str:
     """The variables that change the thresholds of a node, in the form that repeats a run."""
     return " ".join(f"{name}={value}" for name, value in sorted(env.items()) if name.startswith("HOLDFAST_TEST_THRESHOLD") and value)
+
+
+def allow_follower_reads(nodes: Sequence[Node], is_allowed: bool) -> None:
+    """Gives replica leases and marks their defaults, or turns them off. These nodes follow at once, and the others soon."""
+    for node in nodes:
+        for name in ["kv.replica_leases.enabled", "kv.follower_scans.enabled"]:
+            node.sql(f"RESET CLUSTER SETTING {name}" if is_allowed else f"SET CLUSTER SETTING {name} = off")

@@ -27,7 +27,9 @@ def start_trio(cluster: Callable[..., Cluster], schema: str, *, pin: str = "", b
     nodes = cluster(3, localities=["zone=a", "zone=b", "zone=c"], env=pins if pin else {"HOLDFAST_TEST_PLANT": bug})
     nodes.await_replicas()
     eventually(lambda: all(node.metrics()["holdfast_cluster_version"] >= 8 for node in nodes))
-    nodes.keep_reads_at_leaseholders()
+    if bug:
+        # It may lie in the path of a far read.
+        nodes.keep_reads_at_leaseholders()
     first = nodes.index(nodes.pin_leases())
     psql(nodes[first].url(), stdin=schema)
     return [nodes[first].url(), nodes[first - 1].url()]

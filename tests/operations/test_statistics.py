@@ -7,6 +7,8 @@ import pytest
 
 from harness import eventually, psql
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 FILL = """CREATE TABLE t (id int PRIMARY KEY, a int, b int, filler text);
     CREATE INDEX used ON t (a); CREATE INDEX unused ON t (b);
     INSERT INTO t SELECT i, i, i, repeat('x', 1000) FROM generate_series(1, 2000) i"""

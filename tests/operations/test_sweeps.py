@@ -5,6 +5,8 @@ import pytest
 
 from harness import eventually
 
+pytestmark = pytest.mark.usefixtures("reads_at_leaseholders")
+
 SCANS = [
     "SELECT sum(length(note)) FROM t",
     "SELECT id, note FROM t ORDER BY id DESC",
