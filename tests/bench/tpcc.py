@@ -2,8 +2,14 @@
 
 import argparse
 import contextlib
+import itertools
 import statistics
 import sys
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
 from harness import holdfast, plot
 from harness.workload import PROGRESS
@@ -17,8 +23,8 @@ from .servers import Failed, Holdfast, Postgres, Server
 WAREHOUSES = 6
 # With fewer `--rows`, the warehouses are scaled down.
 FULL_SIZE_ROWS = 1_000_000
-# The long run has this many points in its plot. Each takes a third of `--seconds`.
-INTERVALS = 90
+# The long run has this many points in its plot. Each takes twice `--seconds`.
+INTERVALS = 30
 COLUMNS = ["transactions", "new orders a minute", "p50", "p99", "longest", "retries of 100", "errors"]
 
 # The lines that a run prints, by their first word: the end of an interval, a kind of transaction, or "total".
@@ -48,7 +54,7 @@ def beside_postgres(nodes: int, options: argparse.Namespace) -> None:
         runs: dict[str, list[Output]] = {place: [] for place in servers}
         for _ in range(options.pairs):
             for place, server in servers.items():
-                runs[place].append(run(server, options, options.seconds))
+                runs[place].append(run(server, options, options.seconds, options.seconds))
         *of_clusters, theirs = ([output["total"]["per_s"] for output in side] for side in runs.values())
         print_heading(["server", "nodes", "clients at", "ratio", *COLUMNS])
         for place, ours in zip(places, of_clusters):
@@ -58,23 +64,63 @@ def beside_postgres(nodes: int, options: argparse.Namespace) -> None:
 
 
 def long_run(options: argparse.Namespace) -> None:
-    seconds = INTERVALS * options.seconds // 3
+    """Old versions expire after a third of the run, so the rest of it shows what their collection costs."""
+    interval = 2 * options.seconds
+    seconds = INTERVALS * interval
     with contextlib.ExitStack() as stack:
-        server = Holdfast(stack, options.binary, 3, None, False, one_leader=False)
+        server = Holdfast(stack, options.binary, 3, None, False, "--gc-ttl", f"{seconds // 3}s", one_leader=False)
         load(server, options)
         warm_up(server, options)
-        output = run(server, options, seconds)
-        intervals = {float(label.removesuffix("s")) / 60: line for label, line in output.items() if PROGRESS.match(f"{label} ")}
-        rates = [line["per_s"] for line in intervals.values()]
-        fifth = len(rates) // 5
-        print_heading(["minutes", *COLUMNS, "first fifth", "last fifth", "slowest interval"])
-        print_row([f"{seconds / 60:g}", *cells([output]),
-                   *(f"{figure(rate)}/s" for rate in (statistics.mean(rates[:fifth]), statistics.mean(rates[-fifth:]), min(rates)))])
-        panels = {title: {column: [(minute, line[column]) for minute, line in intervals.items() if column in line]}
-                  for title, column in (("TPC-C transactions a second", "per_s"), ("p99 in ms", "p99_ms"))}
-        (options.page / "long-run.svg").write_text(plot.draw(panels), encoding="utf-8")
-        print("\n![The rate and the p99 of TPC-C over time](long-run.svg)")
+        with usage_every(server, interval) as usage:
+            output = run(server, options, seconds, interval)
+        print_heading(["minutes", *COLUMNS])
+        print_row([f"{seconds / 60:g}", *cells([output])])
+        print()
+        lines = [line for label, line in output.items() if PROGRESS.match(f"{label} ")]
+        print_intervals(lines, usage, interval, options)
         check([server], options)
+
+
+class Usage(NamedTuple):
+    """Of all nodes together."""
+
+    cpu_seconds: float
+    disk_bytes: float
+
+
+@contextlib.contextmanager
+def usage_every(server: Holdfast, seconds: int) -> Iterator[list[Usage]]:
+    """Fills the list while the block runs: at its start, after each interval, and at its end."""
+    def now() -> Usage:
+        sizes = (size for node in server.nodes for name, size in node.metrics().items() if name.startswith("holdfast_storage_disk_bytes"))
+        return Usage(cpu.seconds(server.pids), sum(sizes))
+
+    def sample() -> None:
+        while not done.wait(begun + len(samples) * seconds - time.monotonic()):
+            samples.append(now())
+
+    samples, done, begun = [now()], threading.Event(), time.monotonic()
+    with ThreadPoolExecutor(1) as pool:
+        sampling = pool.submit(sample)
+        try:
+            yield samples
+        finally:
+            done.set()
+        sampling.result()
+    samples.append(now())
+
+
+def print_intervals(lines: list[dict[str, float]], usage: list[Usage], seconds: int, options: argparse.Namespace) -> None:
+    titles = ["transactions a second", "p99 in ms", "ms of CPU time for each", "GB on the disks"]
+    rows = {number * seconds / 60: [line["per_s"], line["p99_ms"], 1000 * (after.cpu_seconds - before.cpu_seconds) / line["count"],
+                                    after.disk_bytes / 1e9]
+            for number, (line, (before, after)) in enumerate(zip(lines, itertools.pairwise(usage)), 1) if line["count"]}
+    print_heading(["minute", *titles])
+    for minute, values in rows.items():
+        print_row([f"{minute:.3g}", *map(figure, values)])
+    panels = {title: {title: [(minute, values[column]) for minute, values in rows.items()]} for column, title in enumerate(titles)}
+    (options.page / "long-run.svg").write_text(plot.draw(panels), encoding="utf-8")
+    print("\n![The rate, the p99, the CPU time and the disk use of TPC-C over time](long-run.svg)")
 
 
 def load(server: Server, options: argparse.Namespace) -> None:
@@ -89,12 +135,11 @@ def warm_up(server: Server, options: argparse.Namespace) -> None:
     cpu.becomes_quiet(server.pids, AFTER_LOAD)
 
 
-def run(server: Server, options: argparse.Namespace, seconds: int) -> Output:
+def run(server: Server, options: argparse.Namespace, seconds: int, interval: int) -> Output:
     """The consistency conditions cannot find a transaction that was lost as a whole, so this counts the payments."""
     payments = "SELECT count(*) FROM tpcc.history"
     [(before,)] = server.sql(payments)
-    output = parse(workload(server, options, "run", f"--clients={WAREHOUSES}", f"--duration={seconds}s",
-                            f"--progress={-(-1000 * options.seconds // 3)}ms"))
+    output = parse(workload(server, options, "run", f"--clients={WAREHOUSES}", f"--duration={seconds}s", f"--progress={interval}s"))
     [(after,)] = server.sql(payments)
     if after - before < output["payment"]["count"]:
         raise Failed(f"{output['payment']['count']:.0f} payments were acknowledged, but {after - before} are stored")
