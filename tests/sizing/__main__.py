@@ -1,4 +1,4 @@
-"""Loads one node with far more data than it has memory, indexes them, runs TPC-B, kills the node, and checks it.
+"""Loads one node with far more data than it has memory, indexes them, backs them up, runs TPC-B, kills the node, and checks it.
 
     python -m sizing PATH/TO/holdfast --gigabytes 15 --memory-mib 1024
 
@@ -7,6 +7,7 @@ It prints a table with one row for each step, and fails if data are lost or the 
 
 import argparse
 import contextlib
+import pathlib
 import shutil
 import sys
 import tempfile
@@ -21,7 +22,7 @@ from . import bank, meter
 def parse(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m sizing", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("binary")
-    parser.add_argument("--gigabytes", type=float, default=15, help="the size of the rows; at most a quarter of the free space in TMPDIR is used")
+    parser.add_argument("--gigabytes", type=float, default=15, help="the size of the rows; at most two fifths of the free space in TMPDIR, because a backup needs as much")
     parser.add_argument("--row-bytes", type=int, default=4000)
     parser.add_argument("--memory-mib", type=int, default=1024, help="the node's --process-bytes")
     parser.add_argument("--clients", type=int, default=16)
@@ -33,7 +34,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     return options
 
 
-def run(node: Node, options: argparse.Namespace) -> list[meter.Usage]:
+def run(node: Node, backups: pathlib.Path, options: argparse.Namespace) -> list[meter.Usage]:
     steps = []
 
     @contextlib.contextmanager
@@ -43,7 +44,7 @@ def run(node: Node, options: argparse.Namespace) -> list[meter.Usage]:
         steps.append(usage)
         print(usage.row(), flush=True)
 
-    data_bytes = min(int(options.gigabytes * 1e9), shutil.disk_usage(tempfile.gettempdir()).free // 4)
+    data_bytes = min(int(options.gigabytes * 1e9), shutil.disk_usage(tempfile.gettempdir()).free * 2 // 5)
     accounts = data_bytes // options.row_bytes
     print(f"{accounts:,} rows of {options.row_bytes:,} bytes, {options.memory_mib} MiB of memory\n\n{meter.HEADER}")
     with step("COPY") as usage:
@@ -55,6 +56,12 @@ def run(node: Node, options: argparse.Namespace) -> list[meter.Usage]:
         node.sql("ANALYZE accounts")
     with step("CREATE INDEX"):
         node.sql("CREATE INDEX ON accounts (bid)")
+    with step("CREATE UNIQUE INDEX"):
+        node.sql("CREATE UNIQUE INDEX ON accounts (md5(aid::text))")
+    with step("BACKUP") as usage:
+        node.sql("BACKUP INTO 'nodelocal://1/full'")
+        usage.notes = f"{sum(path.stat().st_size for path in backups.rglob('*')) / 1e9:.2f} GB"
+    shutil.rmtree(backups / "full")
     with step("idle"):
         time.sleep(options.idle_seconds)
     with step("TPC-B") as usage:
@@ -93,8 +100,10 @@ def ratios(metrics: dict[str, float], loaded_bytes: int, written_bytes: int) -> 
 def main(words: list[str]) -> None:
     options = parse(words)
     limit = options.memory_mib << 20
-    with cluster(1, binary=options.binary, flags=["--process-bytes", str(limit)]) as nodes, meter.without_page_cache(nodes[0]):
-        steps = run(nodes[0], options)
+    with (tempfile.TemporaryDirectory() as backups,
+          cluster(1, binary=options.binary, flags=["--process-bytes", str(limit), "--external-io-dir", backups]) as nodes,
+          meter.without_page_cache(nodes[0])):
+        steps = run(nodes[0], pathlib.Path(backups), options)
     if exceeded := [usage.step for usage in steps if usage.peak_bytes > limit]:
         raise Broken(f"the node has exceeded its memory in: {', '.join(exceeded)}")
 
