@@ -36,6 +36,10 @@ def seconds(roots: list[int]) -> float:
             return sum(now.values()) * TICK
 
 
+def of_each(roots: list[int]) -> list[float]:
+    return [seconds([root]) for root in roots]
+
+
 def becomes_quiet(roots: list[int], patience: float) -> bool:
     """Waits for the end of background work, `patience` seconds at most."""
     deadline = time.monotonic() + patience

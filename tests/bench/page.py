@@ -24,7 +24,8 @@ import chaos.run
 import sizing.__main__
 from chaos.faults import FAULTS
 
-from . import backups, comparison, cpu, distances, large_statements, memory, queries, schema_changes, sequences, shop, tpcc, vectors
+from . import (aged, backups, comparison, cpu, distances, large_statements, memory, queries, replica_reads, reports, schema_changes, sequences,
+               shop, tpcc, vectors)
 from .headline import TITLES
 from .measure import AFTER_LOAD, Side, alternate, prepare
 from .report import Report, figures, print_heading, print_row
@@ -157,7 +158,11 @@ PARTS: dict[str, Callable[[argparse.Namespace], None]] = {
        for nodes in (1, 3) for names in (["select", "tpcb"], ["transfer"], ["hot"])},
     "tpcc-1": partial(tpcc.beside_postgres, 1),
     "tpcc-3": partial(tpcc.beside_postgres, 3),
+    "tpcc-vacuum": tpcc.beside_vacuum,
     "long-run": tpcc.long_run,
+    "aged": aged.run,
+    "reports": reports.run,
+    "reads-at-all-nodes": replica_reads.run,
     "queries": partial(application_queries, 1),
     "queries-follower": partial(application_queries, 3),
     "sequences": ordered_sequences,

@@ -2,6 +2,7 @@
 
 import dataclasses
 import os
+import pathlib
 import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -16,16 +17,27 @@ class Result:
     per_second: float
     # Transactions that the client had to repeat after a conflict.
     retried: int = 0
+    # Only of a run with a log.
+    p99_ms: float | None = None
 
 
-def run(conninfo: str, script: str, clients: int, limit: str, processes: int = 1, warms_up: bool = False, protocol: str = "prepared") -> Result:
-    """`limit` is `--time=…` or `--transactions=…`. So many `processes` run at once. If it `warms_up`, the rate omits the first second."""
+def run(conninfo: str, script: str, clients: int, limit: str, processes: int = 1, warms_up: bool = False, protocol: str = "prepared",
+        log: pathlib.Path | None = None) -> Result:
+    """`limit` is `--time=…` or `--transactions=…`. So many `processes` run at once. If it `warms_up`, the rate omits the first second.
+
+    `log` is an empty directory for the time of each transaction.
+    """
     threads = min(clients, max(1, len(os.sched_getaffinity(0)) // 2 // processes))
     command = ["pgbench", "--no-vacuum", f"--protocol={protocol}", "--max-tries=10", f"--client={clients}", f"--jobs={threads}", limit]
+    command += ["--log", f"--log-prefix={log}/times"] if log else []
     done = subprocess.run([*command, *(["--progress=1"] if warms_up else []), "--file=-", conninfo], input=script, capture_output=True, text=True)
     if done.returncode:
         raise Failed(f"pgbench: {done.stderr[-1000:]}")
-    return after_first_second(parse(done.stdout), done.stderr) if warms_up else parse(done.stdout)
+    result = after_first_second(parse(done.stdout), done.stderr) if warms_up else parse(done.stdout)
+    if not log:
+        return result
+    microseconds = sorted(int(line.split()[2]) for file in log.iterdir() for line in file.read_text().splitlines())
+    return dataclasses.replace(result, p99_ms=microseconds[len(microseconds) * 99 // 100] / 1000)
 
 
 def spread(gateways: list[str], script: str, clients: int, seconds: int) -> Result:

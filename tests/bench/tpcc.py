@@ -1,4 +1,4 @@
-"""TPC-C by `holdfast workload`: beside PostgreSQL, and in one long run. Both servers run it as SERIALIZABLE."""
+"""TPC-C by `holdfast workload`: beside PostgreSQL, beside VACUUM, and in one long run. Both servers run it as SERIALIZABLE."""
 
 import argparse
 import contextlib
@@ -14,7 +14,7 @@ from typing import NamedTuple
 from harness import holdfast, plot
 from harness.workload import PROGRESS
 
-from . import cpu
+from . import cpu, repeat
 from .measure import AFTER_LOAD, AFTER_RUN
 from .report import figure, print_heading, print_row, ratio
 from .servers import Failed, Holdfast, Postgres, Server
@@ -61,6 +61,32 @@ def beside_postgres(nodes: int, options: argparse.Namespace) -> None:
             print_row(["Holdfast", str(nodes), place, ratio(ours, theirs), *cells(runs[place])])
         print_row(["PostgreSQL", str(nodes), "primary", "", *cells(runs["primary"])])
         check(list(servers.values()), options)
+
+
+def beside_vacuum(options: argparse.Namespace) -> None:
+    """The CPU time includes that of the VACUUMs."""
+    def measured() -> tuple[Output, float]:
+        before = cpu.seconds(server.pids)
+        output = run(server, options, options.seconds, options.seconds)
+        return output, (cpu.seconds(server.pids) - before) / output["total"]["count"]
+
+    with contextlib.ExitStack() as stack:
+        server = Holdfast(stack, options.binary, 1, None, False, one_leader=False)
+        load(server, options)
+        warm_up(server, options)
+        without, beside, vacuums = [], [], []
+        for _ in range(options.pairs):
+            without.append(measured())
+            with repeat.meanwhile(server, lambda session, _: session.execute("VACUUM"), every=1) as took:
+                beside.append(measured())
+            vacuums += took
+            cpu.becomes_quiet(server.pids, AFTER_LOAD)
+        print_heading(["VACUUM", "CPU time of each", "times that without", *COLUMNS])
+        for title, runs in (("never", without), ("once a second", beside)):
+            outputs, used = map(list, zip(*runs))
+            print_row([title, f"{figure(1000 * statistics.median(used))} ms", ratio(used, [one for _, one in without]), *cells(outputs)])
+        print(f"\n{len(vacuums)} VACUUMs took {figure(1000 * statistics.median(vacuums))} ms in the median.")
+        check([server], options)
 
 
 def long_run(options: argparse.Namespace) -> None:
