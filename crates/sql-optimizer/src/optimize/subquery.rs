@@ -446,6 +446,10 @@ fn worth_it(
     let own = key_columns(keys);
     // Without an index each run reads everything, which is too much to risk on the estimate of a filter.
     let Some(keyed) = planner.keyed_cost(source, &own) else { return planner.rows(input) > 2.0 };
+    // Between ORDER BY and LIMIT, the subquery runs only for the rows of the page. A join would come before the sort.
+    if order_of(input).is_some() {
+        return false;
+    }
     let read: Vec<ColId> = keys.iter().flat_map(|(cond, _)| expr_cols(cond)).collect();
     let outer = planner.estimate_where(input, parts(conds), &read);
     let ends: Option<f64> = aggs.iter().map(|(_, call)| index_end_cost(planner, source, &own, call)).sum();
