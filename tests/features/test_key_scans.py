@@ -139,17 +139,21 @@ def test_a_sum_stays_the_same_beside_transfers(url, c):
 
 
 def test_a_scan_that_meets_an_intent_gives_way_to_the_lookups(start, monkeypatch):
-    monkeypatch.setenv("HOLDFAST_TEST_THRESHOLDS", "*=default,commit.cleanup_delay=60000")
+    monkeypatch.setenv("HOLDFAST_TEST_THRESHOLDS", "*=default,commit.cleanup_delay=60000,cache.decided_transactions=2")
     monkeypatch.setenv("HOLDFAST_TEST_DISPOSABLE_NODE", "1")
     with connect(fill(start().url())) as c:
         c.execute("SET CLUSTER SETTING kv.raft_groups.enabled = off")
         c.execute("ALTER TABLE items SPLIT AT VALUES (3700)")
+        c.execute("ALTER TABLE lines SPLIT AT VALUES (700)")
         # This resolves the intents of the load.
         c.execute("SELECT sum(v) FROM items")
         [(before,)] = by_lookups(c, SPARSE)
         assert scanned_keys(c, SPARSE) > 1000
         # A commit in two ranges leaves intents. No lookup reaches that of row 4000.
         c.execute("UPDATE items SET v = v + 5 WHERE id IN (3400, 4000)")
+        # A scan reads through them while the node remembers the decision. Other commits take its place.
+        for doc in range(20):
+            c.execute("UPDATE lines SET v = v + 1 WHERE doc IN (%s, %s)", [20 + doc, 720 + doc])
         assert scanned_keys(c, SPARSE) == 0
         assert c.execute(SPARSE).fetchall() == [(before + 5,)]
 
