@@ -108,7 +108,8 @@ def test_a_report_reads_its_table_once_for_each_side(c, name):
 
 def test_a_range_without_a_key_keeps_no_indexed_table_in_memory(c):
     sql = "SELECT count(*) FROM events a LEFT JOIN events b ON b.id BETWEEN a.amount AND a.amount + 1"
-    assert re.search(r"on events b .*loops=6000", plan_of(c, sql))
+    plan = plan_of(c, sql)
+    assert re.search(r"Index Scan using events_pkey on events .*loops=6000", plan), plan
 
 
 def test_a_page_and_a_fitting_index_keep_their_subqueries(c):
