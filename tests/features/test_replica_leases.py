@@ -166,6 +166,8 @@ def test_a_block_that_only_reads_keeps_its_snapshot(site):
     with session_at(follower.url(), "SERIALIZABLE") as reader:
         eventually(lambda: waits(reader, [READ]) == 0, what="a local read", interval=0)
         with reader.transaction():
+            # Otherwise the read by key queues at the leaseholder (FR6), whose answer brings the reading.
+            reader.execute("SET TRANSACTION READ ONLY")
             seen, calls = value(reader, READ), follower.metrics()[CLOCK_CALLS]
             eventually(lambda: has_read_clock(calls), what="the clock is read", interval=0)
             assert value(site.sessions[0], WRITE) == seen + 1
