@@ -25,6 +25,7 @@ def nodes():
     with harness.cluster(3, localities=["zone=a", "zone=b", "zone=c"], env=pinned("spill.sorter_bytes=200000")) as nodes:
         nodes.await_replicas()
         leader = nodes.pin_leases()
+        nodes.keep_reads_at_leaseholders()
         leader.sql("SET CLUSTER SETTING sql.stats.automatic_collection.enabled = false")
         leader.sql(f"""
             CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent SELECT generate_series(0, 49);
@@ -112,6 +113,7 @@ def test_analyze_fetches_only_a_sample(nodes, far):
         far.sql("SELECT note FROM t")
     with growth(nodes) as grown:
         far.sql("ANALYZE t")
+    assert whole[SENT] > NOTES_BYTES
     assert grown[SENT] < whole[SENT] / 2
     assert grown["holdfast_scan_keys_total"] < 1.5 * ROWS
     assert far.sql("SELECT reltuples FROM pg_class WHERE relname = 't'") == [(ROWS,)]
