@@ -1,8 +1,10 @@
 """The CPU time of a server, with all its processes."""
 
+import contextlib
 import os
 import pathlib
 import time
+from collections import Counter
 
 TICK = 1 / os.sysconf("SC_CLK_TCK")
 # A server is quiet if it uses at most this share of a core for so many seconds.
@@ -25,6 +27,15 @@ def ticks(roots: list[int]) -> dict[int, int]:
     for pid in family:
         family += children.get(pid, [])
     return {pid: used[pid] for pid in family}
+
+
+def ticks_of_threads(pid: int) -> Counter[int]:
+    """For each thread that the process has now."""
+    used = Counter[int]()
+    for path in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(OSError):
+            used[int(path.name)] = sum(map(int, (path / "stat").read_bytes().rpartition(b")")[2].split()[11:13]))
+    return used
 
 
 def seconds(roots: list[int]) -> float:

@@ -7,6 +7,7 @@ import statistics
 import sys
 import threading
 import time
+from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
@@ -64,11 +65,11 @@ def beside_postgres(nodes: int, options: argparse.Namespace) -> None:
 
 
 def beside_vacuum(options: argparse.Namespace) -> None:
-    """The CPU time includes that of the VACUUMs."""
-    def measured() -> tuple[Output, float]:
-        before = cpu.seconds(server.pids)
+    """A VACUUM reads all rows, in threads of its own. The time of the other threads shows whether transactions get dearer."""
+    def measured() -> tuple[Output, float, Counter[int]]:
+        before, threads_before = cpu.seconds(server.pids), cpu.ticks_of_threads(server.pids[0])
         output = run(server, options, options.seconds, options.seconds)
-        return output, (cpu.seconds(server.pids) - before) / output["total"]["count"]
+        return output, cpu.seconds(server.pids) - before, cpu.ticks_of_threads(server.pids[0]) - threads_before
 
     with contextlib.ExitStack() as stack:
         server = Holdfast(stack, options.binary, 1, None, False, one_leader=False)
@@ -81,10 +82,14 @@ def beside_vacuum(options: argparse.Namespace) -> None:
                 beside.append(measured())
             vacuums += took
             cpu.becomes_quiet(server.pids, AFTER_LOAD)
-        print_heading(["VACUUM", "CPU time of each", "times that without", *COLUMNS])
-        for title, runs in (("never", without), ("once a second", beside)):
-            outputs, used = map(list, zip(*runs))
-            print_row([title, f"{figure(1000 * statistics.median(used))} ms", ratio(used, [one for _, one in without]), *cells(outputs)])
+        busy = {thread for _, _, threads in without for thread, ticks in threads.items() if 100 * ticks >= threads.total()}
+        whole = [[used / output["total"]["count"] for output, used, _ in runs] for runs in (without, beside)]
+        own = [[cpu.TICK * sum(threads[one] for one in busy) / output["total"]["count"] for output, _, threads in runs]
+               for runs in (without, beside)]
+        print_heading(["VACUUM", "CPU time of each", "times that without", "in its own threads", "times that without", *COLUMNS])
+        for side, (title, runs) in enumerate((("never", without), ("once a second", beside))):
+            costs = (cell for used in (whole, own) for cell in (f"{figure(1000 * statistics.median(used[side]))} ms", ratio(used[side], used[0])))
+            print_row([title, *costs, *cells([output for output, _, _ in runs])])
         print(f"\n{len(vacuums)} VACUUMs took {figure(1000 * statistics.median(vacuums))} ms in the median.")
         check([server], options)
 
