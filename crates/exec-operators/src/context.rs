@@ -244,8 +244,8 @@ impl<'e> Cx<'e> {
     fn unprofiled_reads(&self) -> ReadCounts {
         let round_trips = self.state.session.shared.round_trips.count();
         let far_round_trips = self.state.session.shared.round_trips.far_count();
-        let dead_entries = proto::DeadEntries::current_count();
-        let cached_rows = proto::DeadEntries::current_cached_rows();
+        let dead_entries = proto::ScanCounter::current_dead_entries();
+        let cached_rows = proto::ScanCounter::current_cached_rows();
         let rows = self.tx.txn().rows_read();
         ReadCounts { rows, cached_rows, dead_entries, round_trips, far_round_trips, ..ReadCounts::default() }
             .since(self.state.profiled_reads)

@@ -5,7 +5,6 @@
 
 mod batch;
 mod block;
-mod dead_entries;
 mod deferred;
 pub mod error;
 mod export;
@@ -21,13 +20,13 @@ mod raft_group;
 pub mod records;
 pub mod replica_leases;
 mod roster;
+mod scan_counter;
 mod span_set;
 pub mod traits;
 pub mod wire;
 
 pub use batch::{BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, row_keys};
 pub use block::{Block, BlockBuilder, Chunk, ChunkEntries};
-pub use dead_entries::{Counted, DeadEntries};
 pub use deferred::{CommitRecord, DeferredCommitRequest, DeferredUpdate};
 pub use error::KvError;
 pub use export::{ExportPosition, ExportRequest, ExportResponse, ExportedVersion, ShardFilter};
@@ -43,6 +42,7 @@ pub use merge::{Merge, MergeRequest};
 pub use raft_group::{GroupedRange, RaftGroup};
 pub use records::*;
 pub use roster::{IdleReport, RollCall, RosterCursor, RosterEntry, RosterPage};
+pub use scan_counter::{Counted, ScanCounter};
 pub use span_set::SpanSet;
 pub use traits::{
     BoxFuture, ClusterView, KvSender, LeaseHolders, LocalRead, Notification, Partition, Piece, Place,

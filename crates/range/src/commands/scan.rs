@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use base::{GroupId, Key, Span};
 use bytes::Bytes;
-use proto::{DeadEntries, KvError, Response, ScanRequest, ScanResponse, ScanRows};
+use proto::{KvError, Response, ScanCounter, ScanRequest, ScanResponse, ScanRows};
 use sql_eval::program::{BatchRunner, Limits};
 use storage::keys::decode_mvcc_prefix;
 use storage::{Engine, ReadAt, Reader, Scanner};
@@ -88,7 +88,7 @@ pub(crate) fn short_answer(
     group: GroupId,
 ) -> Result<Option<ScanResponse>, KvError> {
     // EXPLAIN ANALYZE would count the dead entries twice if the scan is repeated.
-    if DeadEntries::current().is_some() {
+    if ScanCounter::current().is_some() {
         return Ok(None);
     }
     let mut pass = Pass::new(source, request, &request.span, at, settings, group)?;
@@ -306,8 +306,8 @@ impl Pass {
             return;
         }
         settings.dead_entries.add(dead);
-        if let Some(counter) = DeadEntries::current() {
-            counter.add(dead);
+        if let Some(counter) = ScanCounter::current() {
+            counter.add_dead_entries(dead);
         }
         settings.sweep_offers.note(dead, rows, || self.read_up_to(rest));
     }

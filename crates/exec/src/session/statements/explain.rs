@@ -9,7 +9,7 @@ use exec_operators::Running;
 use exec_operators::dml::commutative::Way;
 use exec_operators::explain::render;
 use exec_state::session::settings;
-use proto::DeadEntries;
+use proto::ScanCounter;
 use sql::Statement;
 use sql::explain::ReadCounts;
 use sql::plan::Query;
@@ -43,9 +43,9 @@ impl Session {
         portal: &mut Portal,
     ) -> Result<Vec<String>> {
         let shows_reads = explain.analyze && (explain.summary || explain.buffers);
-        let counter = (shows_reads && self.may_see_dead_entries()).then(DeadEntries::default);
+        let counter = (shows_reads && self.may_see_dead_entries()).then(ScanCounter::default);
         ReadSources::begin_count(self.node.coordinator.node());
-        DeadEntries::scope(counter, Box::pin(self.explain_lines(explain, portal))).await
+        ScanCounter::scope(counter, Box::pin(self.explain_lines(explain, portal))).await
     }
 
     /// Dead entries within a condition on a key show the values that were masked or deleted before a GRANT. So only a
@@ -146,8 +146,8 @@ impl Session {
         let answers = ReadSources::current_counts();
         ReadCounts {
             rows,
-            cached_rows: DeadEntries::current_cached_rows(),
-            dead_entries: DeadEntries::current_count(),
+            cached_rows: ScanCounter::current_cached_rows(),
+            dead_entries: ScanCounter::current_dead_entries(),
             round_trips: self.shared.round_trips.count(),
             far_round_trips: self.shared.round_trips.far_count(),
             local_reads: answers.local,

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use base::interrupt::{Interrupt, watching};
 use base::{GroupId, Span};
 use parking_lot::Mutex;
-use proto::{DeadEntries, KvError, ScanRequest, ScanResponse, ScanRows};
+use proto::{KvError, ScanCounter, ScanRequest, ScanResponse, ScanRows};
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 use storage::keys::mvcc_span;
@@ -343,11 +343,11 @@ impl Worker {
     /// Starts one more thread for the same scan. Its time is charged to the payer of the request.
     fn spawn_helper(&self, permit: OwnedSemaphorePermit) -> JoinHandle<Answers> {
         let mut helper = Worker::new(&self.job, self.source.fork());
-        let counter = DeadEntries::current();
+        let counter = ScanCounter::current();
         let work = admission::charged(move || {
             let job = helper.job.clone();
             // An error of an interrupted expression ends its part like any other.
-            DeadEntries::within(counter, || {
+            ScanCounter::within(counter, || {
                 watching(&|| (!job.needs(0)).then_some(Interrupt::Canceled), || helper.help());
             });
             drop(permit);

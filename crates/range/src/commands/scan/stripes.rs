@@ -13,7 +13,7 @@ mod tests;
 use std::sync::Arc;
 
 use base::{Key, Span};
-use proto::{DeadEntries, KvError, ScanRequest};
+use proto::{KvError, ScanCounter, ScanRequest};
 use sql_eval::program::{Output, Stripe, StripeBuilder, StripeColumns};
 use storage::keys::mvcc_prefix;
 use storage::stripes::{Content, Filling, Stretch, StripeView};
@@ -177,7 +177,7 @@ impl Pass {
         })?;
         let rows = self.examined - examined_earlier;
         settings.cached_rows.add(rows);
-        if let Some(counter) = DeadEntries::current() {
+        if let Some(counter) = ScanCounter::current() {
             counter.add_cached_rows(rows);
         }
         self.turn_keys = 1 + rows / CACHED_TURN_FACTOR;

@@ -1,4 +1,4 @@
-//! [`DeadEntries`]: counts the old versions and tombstones that the scans of one statement have passed, and
+//! [`ScanCounter`]: counts the old versions and tombstones that the scans of one statement have passed, and
 //! the rows that they have read from the cache of columns instead.
 //!
 //! The counter belongs to the future that is being polled, as a [trace](base::trace) does. So no request or answer has
@@ -11,12 +11,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 
 thread_local! {
-    static CURRENT: RefCell<Option<DeadEntries>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<ScanCounter>> = const { RefCell::new(None) };
 }
 
-/// A counter of dead entries. Its clones share the count.
+/// A counter of dead entries and of cached rows. Its clones share the counts.
 #[derive(Clone, Debug, Default)]
-pub struct DeadEntries(Arc<Counts>);
+pub struct ScanCounter(Arc<Counts>);
 
 #[derive(Debug, Default)]
 struct Counts {
@@ -24,42 +24,42 @@ struct Counts {
     cached_rows: AtomicU64,
 }
 
-impl DeadEntries {
+impl ScanCounter {
     /// The counter of the future that is being polled.
     #[inline]
-    pub fn current() -> Option<DeadEntries> {
+    pub fn current() -> Option<ScanCounter> {
         CURRENT.with_borrow(Option::clone)
     }
 
-    /// The count of the current counter; 0 without one.
-    pub fn current_count() -> u64 {
-        DeadEntries::current().map_or(0, |counter| counter.count())
+    /// The dead entries of the current counter; 0 without one.
+    pub fn current_dead_entries() -> u64 {
+        ScanCounter::current().map_or(0, |counter| counter.dead_entries())
     }
 
     /// Runs a future with this counter. With `None`, the counter of the caller gets nothing from it either.
-    pub fn scope<F: Future + Unpin>(counter: Option<DeadEntries>, future: F) -> Counted<F> {
+    pub fn scope<F: Future + Unpin>(counter: Option<ScanCounter>, future: F) -> Counted<F> {
         Counted { counter, future }
     }
 
-    /// [`DeadEntries::scope`] for work in another thread.
-    pub fn within<T>(mut counter: Option<DeadEntries>, work: impl FnOnce() -> T) -> T {
+    /// [`ScanCounter::scope`] for work in another thread.
+    pub fn within<T>(mut counter: Option<ScanCounter>, work: impl FnOnce() -> T) -> T {
         let _entered = CounterGuard::new(&mut counter);
         work()
     }
 
-    /// The count so far.
-    pub fn count(&self) -> u64 {
+    /// The dead entries so far.
+    pub fn dead_entries(&self) -> u64 {
         self.0.dead_entries.load(Ordering::Relaxed)
     }
 
     /// A scan has passed so many.
-    pub fn add(&self, entries: u64) {
+    pub fn add_dead_entries(&self, entries: u64) {
         self.0.dead_entries.fetch_add(entries, Ordering::Relaxed);
     }
 
     /// The cached rows of the current counter; 0 without one.
     pub fn current_cached_rows() -> u64 {
-        DeadEntries::current().map_or(0, |counter| counter.cached_rows())
+        ScanCounter::current().map_or(0, |counter| counter.cached_rows())
     }
 
     /// The rows from the cache of columns so far.
@@ -73,10 +73,10 @@ impl DeadEntries {
     }
 }
 
-/// See [`DeadEntries::scope`].
+/// See [`ScanCounter::scope`].
 #[must_use = "a future does nothing unless it is polled"]
 pub struct Counted<F> {
-    counter: Option<DeadEntries>,
+    counter: Option<ScanCounter>,
     future: F,
 }
 
@@ -91,10 +91,10 @@ impl<F: Future + Unpin> Future for Counted<F> {
 }
 
 /// Exchanges a counter with the current one until it is dropped.
-struct CounterGuard<'a>(&'a mut Option<DeadEntries>);
+struct CounterGuard<'a>(&'a mut Option<ScanCounter>);
 
 impl CounterGuard<'_> {
-    fn new(counter: &mut Option<DeadEntries>) -> CounterGuard<'_> {
+    fn new(counter: &mut Option<ScanCounter>) -> CounterGuard<'_> {
         CURRENT.with_borrow_mut(|current| std::mem::swap(current, counter));
         CounterGuard(counter)
     }
@@ -114,26 +114,26 @@ mod tests {
     use super::*;
 
     fn note(entries: u64) {
-        if let Some(counter) = DeadEntries::current() {
-            counter.add(entries);
+        if let Some(counter) = ScanCounter::current() {
+            counter.add_dead_entries(entries);
         }
     }
 
     #[test]
     fn only_the_innermost_scope_counts() {
-        let counter = DeadEntries::default();
+        let counter = ScanCounter::default();
         let scanning = pin!(async {
             note(1);
-            DeadEntries::within(None, || {
+            ScanCounter::within(None, || {
                 note(10);
-                assert_eq!(DeadEntries::current_count(), 0);
+                assert_eq!(ScanCounter::current_dead_entries(), 0);
             });
             note(2);
-            DeadEntries::current_count()
+            ScanCounter::current_dead_entries()
         });
-        let mut counted = DeadEntries::scope(Some(counter.clone()), scanning);
+        let mut counted = ScanCounter::scope(Some(counter.clone()), scanning);
         assert_eq!(Pin::new(&mut counted).poll(&mut Context::from_waker(Waker::noop())), Poll::Ready(3));
         note(100);
-        assert_eq!(counter.count(), 3);
+        assert_eq!(counter.dead_entries(), 3);
     }
 }
