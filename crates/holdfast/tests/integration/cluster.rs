@@ -152,8 +152,8 @@ async fn notifications_reach_listeners_at_other_nodes() {
     listener.batch_execute("LISTEN c").await.expect("it listens");
     for (node, word) in [(1, "one"), (2, "two"), (1, "three")] {
         if word == "three" {
-            // A restarted node can notify as before.
-            cluster.kill(node);
+            // NT4: after a clean stop the listener stays, and the node can notify as before. A crash would end it.
+            cluster.drain(node);
             cluster.restart(node);
         }
         let client = cluster.connect(node).await;
