@@ -1,28 +1,44 @@
 """The CPU time of a server, with all its processes."""
 
-import contextlib
 import os
 import pathlib
 import time
 from collections import Counter
+from collections.abc import Iterator
+from typing import NamedTuple
 
 TICK = 1 / os.sysconf("SC_CLK_TCK")
 # A server is quiet if it uses at most this share of a core for so many seconds.
 QUIET_SHARE, QUIET_FOR = 0.12, 0.2
 
 
-def ticks(roots: list[int]) -> dict[int, int]:
-    """For these processes and their descendants: the ticks of each, with those of its children that have ended."""
-    children: dict[int, list[int]] = {}
-    used = {}
-    for path in pathlib.Path("/proc").glob("[0-9]*"):
+class Stat(NamedTuple):
+    """Of a process or a thread."""
+
+    pid: int
+    parent: int
+    ticks: int
+    ticks_of_ended_children: int
+
+
+def stats(folder: str) -> Iterator[Stat]:
+    """For the processes or the threads in this folder of /proc, unless they end meanwhile."""
+    for path in pathlib.Path(folder).glob("[0-9]*"):
         try:
             fields = (path / "stat").read_bytes().rpartition(b")")[2].split()
         except OSError:
             continue
         if fields:
-            children.setdefault(int(fields[1]), []).append(int(path.name))
-            used[int(path.name)] = sum(map(int, fields[11:15]))
+            yield Stat(int(path.name), int(fields[1]), sum(map(int, fields[11:13])), sum(map(int, fields[13:15])))
+
+
+def ticks(roots: list[int]) -> dict[int, int]:
+    """For these processes and their descendants: the ticks of each, with those of its children that have ended."""
+    children: dict[int, list[int]] = {}
+    used = {}
+    for stat in stats("/proc"):
+        children.setdefault(stat.parent, []).append(stat.pid)
+        used[stat.pid] = stat.ticks + stat.ticks_of_ended_children
     family = [pid for pid in roots if pid in used]
     for pid in family:
         family += children.get(pid, [])
@@ -31,11 +47,7 @@ def ticks(roots: list[int]) -> dict[int, int]:
 
 def ticks_of_threads(pid: int) -> Counter[int]:
     """For each thread that the process has now."""
-    used = Counter[int]()
-    for path in pathlib.Path(f"/proc/{pid}/task").iterdir():
-        with contextlib.suppress(OSError):
-            used[int(path.name)] = sum(map(int, (path / "stat").read_bytes().rpartition(b")")[2].split()[11:13]))
-    return used
+    return Counter({stat.pid: stat.ticks for stat in stats(f"/proc/{pid}/task")})
 
 
 def seconds(roots: list[int]) -> float:

@@ -35,20 +35,28 @@ def cost(server: Server, conninfo: str, action: Action, seconds: float) -> Cost:
 
 
 @contextlib.contextmanager
+def in_thread(work: Callable[[threading.Event], None]) -> Iterator[None]:
+    """Runs `work` beside the block. Its event is set when the block ends. Then it must return, and its error is raised."""
+    done = threading.Event()
+    with ThreadPoolExecutor(1) as pool:
+        working = pool.submit(work, done)
+        try:
+            yield
+        finally:
+            done.set()
+        working.result()
+
+
+@contextlib.contextmanager
 def meanwhile(server: Server, action: Action, every: float = 0) -> Iterator[list[float]]:
     """Starts `action` `every` so many seconds while the block runs, or later if it is slow. The list gets the seconds of each call."""
-    def work() -> None:
+    def work(done: threading.Event) -> None:
         with psycopg.connect(server.admin(), autocommit=True) as session:
             while not took or not done.wait(every - took[-1]):
                 begun = time.monotonic()
                 action(session, len(took))
                 took.append(time.monotonic() - begun)
 
-    took, done = list[float](), threading.Event()
-    with ThreadPoolExecutor(1) as pool:
-        working = pool.submit(work)
-        try:
-            yield took
-        finally:
-            done.set()
-        working.result()
+    took = list[float]()
+    with in_thread(work):
+        yield took

@@ -9,7 +9,6 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from harness import holdfast, plot
@@ -126,18 +125,13 @@ def usage_every(server: Holdfast, seconds: int) -> Iterator[list[Usage]]:
         sizes = (size for node in server.nodes for name, size in node.metrics().items() if name.startswith("holdfast_storage_disk_bytes"))
         return Usage(cpu.seconds(server.pids), sum(sizes))
 
-    def sample() -> None:
+    def sample(done: threading.Event) -> None:
         while not done.wait(begun + len(samples) * seconds - time.monotonic()):
             samples.append(now())
 
-    samples, done, begun = [now()], threading.Event(), time.monotonic()
-    with ThreadPoolExecutor(1) as pool:
-        sampling = pool.submit(sample)
-        try:
-            yield samples
-        finally:
-            done.set()
-        sampling.result()
+    samples, begun = [now()], time.monotonic()
+    with repeat.in_thread(sample):
+        yield samples
     samples.append(now())
 
 
