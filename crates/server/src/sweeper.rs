@@ -73,6 +73,14 @@ struct Shared {
     moved: Counter,
 }
 
+/// Where the sweep of an offered span ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Until {
+    EndOfSpan,
+    /// Already after the first step that has moved no entry.
+    NothingMoves,
+}
+
 impl Sweeper {
     /// Registers the metrics.
     pub(crate) fn new(parts: Parts<'_>) -> Sweeper {
@@ -113,13 +121,13 @@ impl Sweeper {
         let sweeping = async {
             loop {
                 let span = self.0.offers.next(AGE.get()).await;
-                self.sweep_offered(span, 0).await;
+                self.sweep_offered(span, Until::EndOfSpan).await;
             }
         };
         let following = async {
             loop {
                 let trail = self.0.offers.next_trail(AGE.get()).await;
-                self.sweep_offered(trail, 1).await;
+                self.sweep_offered(trail, Until::NothingMoves).await;
             }
         };
         let flushing = async {
@@ -158,8 +166,7 @@ impl Sweeper {
         Some(spans)
     }
 
-    /// It ends after a step that has moved fewer than `moved_min` entries.
-    async fn sweep_offered(&self, mut span: Span, moved_min: u64) {
+    async fn sweep_offered(&self, mut span: Span, until: Until) {
         loop {
             let begun = Instant::now();
             let up_to_ts = self.now().sub(AGE.get());
@@ -171,7 +178,8 @@ impl Sweeper {
             }
             // The time includes the wait for a permit, so a busy node rests longer.
             sleep(begun.elapsed() / 2).await;
-            let Some(start) = progress.resume.filter(|_| progress.moved >= moved_min) else { return };
+            let goes_on = until == Until::EndOfSpan || progress.moved > 0;
+            let Some(start) = progress.resume.filter(|_| goes_on) else { return };
             span = Span::new(start, sweep.span.end);
         }
     }
