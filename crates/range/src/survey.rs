@@ -12,7 +12,10 @@ impl Core {
     /// Looks for dead spans in a part of the range. It does nothing if that cannot be done at once.
     pub(crate) fn survey(&self, span: &Span) -> Result<(), KvError> {
         let Some(mut survey) = self.dead_spans.survey(span) else { return Ok(()) };
-        self.settings.sweep_offers.watch(self.id, &self.dead_spans);
+        let group = self.served_span.read().descriptor.clone();
+        for keys in group.spans().iter().filter(|keys| keys.overlaps(span)) {
+            self.settings.sweep_offers.watch(keys, &self.dead_spans);
+        }
         // Q1: a command that is not in flight now is in the snapshot, or cuts the survey when it is evaluated.
         if !planted::on(Bug::DeadSpanMissesInFlight) {
             let Some(keys) = self.in_flight.keys_in(survey.span()) else { return Ok(()) };

@@ -11,11 +11,12 @@
 //! long as it finds something to move.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use base::{GroupId, Key, Span, Timestamp};
+use base::{Key, Span, Timestamp};
 use parking_lot::Mutex;
 use storage::mvcc::DeadSpans;
 use tokio::sync::Notify;
@@ -52,9 +53,12 @@ pub struct SweepOffers {
     /// The tombstones of all mass deletions.
     deleted_entries: AtomicUsize,
     has_trail: Notify,
-    /// Those of the leaseholders that may have any.
-    dead_spans: Mutex<BTreeMap<GroupId, Weak<DeadSpans>>>,
+    watched: Mutex<WatchedSpans>,
 }
+
+/// The spans in which a leaseholder may have dead spans, by their ends. They do not overlap.
+#[derive(Default)]
+struct WatchedSpans(BTreeMap<Key, (Span, Weak<DeadSpans>)>);
 
 #[derive(Default)]
 struct Queues {
@@ -111,20 +115,15 @@ impl SweepOffers {
 
     /// A step of a sweep has read this span. The leaseholders forget the dead spans that only cost their scans now.
     pub fn note_swept(&self, span: &Span, swept_ts: Timestamp) {
-        let mut watched = Vec::new();
-        self.dead_spans.lock().retain(|_, dead_spans| {
-            let Some(used) = dead_spans.upgrade().filter(|it| it.is_used()) else { return false };
-            watched.push(used);
-            true
-        });
+        let watched = self.watched.lock().used_in(span);
         for dead_spans in watched {
             dead_spans.forget_swept(span, swept_ts);
         }
     }
 
-    /// The leaseholder of a group has begun a survey.
-    pub(crate) fn watch(&self, group: GroupId, dead_spans: &Arc<DeadSpans>) {
-        self.dead_spans.lock().insert(group, Arc::downgrade(dead_spans));
+    /// The leaseholder of all these keys has begun a survey of some.
+    pub(crate) fn watch(&self, span: &Span, dead_spans: &Arc<DeadSpans>) {
+        self.watched.lock().replace(span, Arc::downgrade(dead_spans));
     }
 
     /// A turn of a scan has sought over so many dead spans, and has passed so many rows.
@@ -150,6 +149,43 @@ impl SweepOffers {
         let span = Span::new(Key::from(start.as_bytes()), Key::from(end.as_bytes()));
         self.queues.lock().add(span);
         self.offered.notify_one();
+    }
+}
+
+impl WatchedSpans {
+    /// The keys outside of the span stay with their leaseholders, which may have split it off.
+    fn replace(&mut self, span: &Span, dead_spans: Weak<DeadSpans>) {
+        for (old, of_old) in self.take(span) {
+            self.insert(Span::new(old.start, span.start.clone()), of_old.clone());
+            self.insert(Span::new(span.end.clone(), old.end), of_old);
+        }
+        self.insert(span.clone(), dead_spans);
+    }
+
+    /// Those that are watched in the span. It stops watching the empty ones.
+    fn used_in(&mut self, span: &Span) -> Vec<Arc<DeadSpans>> {
+        let mut used = Vec::new();
+        for (watched, dead_spans) in self.take(span) {
+            if let Some(alive) = dead_spans.upgrade().filter(|alive| alive.is_used()) {
+                used.push(alive);
+                self.insert(watched, dead_spans);
+            }
+        }
+        used
+    }
+
+    fn insert(&mut self, span: Span, dead_spans: Weak<DeadSpans>) {
+        if !span.is_empty() && dead_spans.strong_count() > 0 {
+            self.0.insert(span.end.clone(), (span, dead_spans));
+        }
+    }
+
+    /// Removes those that overlap the span.
+    fn take(&mut self, span: &Span) -> Vec<(Span, Weak<DeadSpans>)> {
+        let behind_start = self.0.range::<Key, _>((Bound::Excluded(&span.start), Bound::Unbounded));
+        let overlapping = behind_start.take_while(|(_, (watched, _))| watched.start < span.end);
+        let ends: Vec<Key> = overlapping.map(|(end, _)| end.clone()).collect();
+        ends.iter().filter_map(|end| self.0.remove(end)).collect()
     }
 }
 
@@ -266,6 +302,23 @@ mod tests {
         assert_eq!(offers.next_trail(REPEAT_AFTER).await, span(1, 9));
         assert!(begun.elapsed() >= REPEAT_AFTER);
         assert_eq!(offers.queues.lock().bytes, 0);
+    }
+
+    #[test]
+    fn a_step_finds_only_the_leaseholders_of_its_keys() {
+        let leaseholders: [Arc<DeadSpans>; 3] = Default::default();
+        let _surveys = leaseholders.each_ref().map(|dead_spans| dead_spans.survey(&Span::all()));
+        let mut watched = WatchedSpans::default();
+        // The last range is split off the first.
+        for (range, dead_spans) in [span(0, 20), span(20, 30), span(10, 20)].iter().zip(&leaseholders) {
+            watched.replace(range, Arc::downgrade(dead_spans));
+        }
+        let mut found = |start, end| -> Vec<usize> {
+            let number = |used: &Arc<DeadSpans>| leaseholders.iter().position(|it| Arc::ptr_eq(it, used));
+            watched.used_in(&span(start, end)).iter().filter_map(number).collect()
+        };
+        assert_eq!([found(0, 10), found(10, 21), found(5, 40)], [vec![0], vec![2, 1], vec![0, 2, 1]]);
+        assert!(found(30, 40).is_empty());
     }
 
     #[tokio::test(start_paused = true)]
