@@ -11,3 +11,4 @@ mod released_messages;
 mod repair;
 mod start;
 mod support;
+mod upgrade;

@@ -1,11 +1,8 @@
 //! Moves of ranges that do not end as planned.
 
 use placement_planner::plan::{Change, Move, Reason};
-use proto::RangeDescriptor;
-use server::Config;
-use server::placement::mover::Mover;
 
-use crate::support::{TestNode, three_nodes, until};
+use crate::support::{led_range, three_voters, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transfer_fails_if_another_node_than_its_target_is_elected() {
@@ -73,19 +70,4 @@ async fn only_an_urgent_move_of_a_leadership_is_tried_while_a_follower_catches_u
     let refusal = Err(format!("its replica on node {} is catching up", away.0));
     assert_eq!(mover.execute(&step(Reason::Leaders)).await, refusal);
     assert_ne!(mover.execute(&step(Reason::Constraints)).await, refusal);
-}
-
-/// Three nodes that vote in one range.
-async fn three_voters(adjust: impl Fn(&mut Config)) -> Vec<TestNode> {
-    let nodes = three_nodes(adjust).await;
-    until("the range has three voters", async || {
-        led_range(&nodes).is_some_and(|(_, range)| replica::Members::of(&range).voters.len() == 3)
-    })
-    .await;
-    nodes
-}
-
-/// The only range, and the mover of the node that leads it.
-fn led_range(nodes: &[TestNode]) -> Option<(Mover, RangeDescriptor)> {
-    nodes.iter().find_map(|test| Some((test.node.mover(), test.node.store().led_ranges().ok()?.pop()?)))
 }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use placement_planner::Locality;
+use proto::RangeDescriptor;
 use server::placement::Limits;
+use server::placement::mover::Mover;
 use server::{Config, Node, StartError};
 use storage::{Engines, MemEngine};
 use tokio::task::JoinHandle;
@@ -150,6 +152,21 @@ pub async fn three_nodes(adjust: impl Fn(&mut Config)) -> Vec<TestNode> {
         add_node(&mut nodes, &adjust).await;
     }
     nodes
+}
+
+/// Three nodes that vote in one range.
+pub async fn three_voters(adjust: impl Fn(&mut Config)) -> Vec<TestNode> {
+    let nodes = three_nodes(adjust).await;
+    until("the range has three voters", async || {
+        led_range(&nodes).is_some_and(|(_, range)| replica::Members::of(&range).voters.len() == 3)
+    })
+    .await;
+    nodes
+}
+
+/// The only range, and the mover of the node that leads it.
+pub fn led_range(nodes: &[TestNode]) -> Option<(Mover, RangeDescriptor)> {
+    nodes.iter().find_map(|test| Some((test.node.mover(), test.node.store().led_ranges().ok()?.pop()?)))
 }
 
 /// Lets a node join through these nodes, or found a cluster if there are none.
