@@ -13,4 +13,6 @@ base::planted_bugs! {
     PlanIgnoresDatabase,
     /// Against PC1: a plan outlives new statistics of its tables.
     PlanIgnoresStatistics,
+    /// Against MR7: all voters of the global keys are in the primary region.
+    GlobalKeysStayInOneRegion,
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use base::{Key, Span};
 
 use super::{DEFAULT, Goal, Home, Zone, ZoneConfig};
+use crate::planted::{self, Bug};
 use crate::{DatabaseRegions, DescriptorId, RegionPlace, ReservedZone, Snapshot};
 
 impl DatabaseRegions {
@@ -14,6 +15,7 @@ impl DatabaseRegions {
     /// Where the ranges of a place belong.
     pub fn home(&self, place: RegionPlace) -> Home {
         let goal = match place {
+            RegionPlace::Global if planted::on(Bug::GlobalKeysStayInOneRegion) => Goal::Zone,
             // MR7
             RegionPlace::Global if self.regions.len() >= DatabaseRegions::SURVIVORS_MIN => Goal::Region,
             RegionPlace::Global => Goal::Zone,
@@ -78,4 +80,34 @@ pub(super) fn starts(catalog: &Snapshot, zone: &dyn Fn(DescriptorId) -> Zone) ->
         }
     }
     starts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Region;
+
+    /// Those of the global keys and of the primary region's keys, in a database that does not survive a region.
+    fn goals(region_count: u16) -> [Goal; 2] {
+        let region = |number: u16| Region { number, name: format!("region {number}") };
+        let database = DatabaseRegions {
+            regions: (0..region_count).map(region).collect(),
+            dropped: Vec::new(),
+            primary: 0,
+            survives_region: false,
+            is_restricted: false,
+            enum_type: DescriptorId(7),
+        };
+        [RegionPlace::Global, RegionPlace::Primary].map(|place| database.home(place).goal)
+    }
+
+    #[test]
+    fn mr7_global_keys_survive_one_of_three_regions() {
+        assert_eq!([goals(2), goals(3)], [[Goal::Zone, Goal::Zone], [Goal::Region, Goal::Zone]]);
+        #[cfg(debug_assertions)]
+        {
+            let _planted = planted::plant(Bug::GlobalKeysStayInOneRegion);
+            assert_eq!(goals(3), [Goal::Zone, Goal::Zone]);
+        }
+    }
 }
