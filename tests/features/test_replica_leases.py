@@ -11,6 +11,7 @@ import psycopg
 import pytest
 
 import harness
+from budgets.three_nodes import totals
 from harness import eventually
 from harness.far import LEVELS, session_at
 
@@ -143,6 +144,16 @@ def test_a_page_waits_for_no_other_node(site):
             eventually(lambda: is_local(sessions, page), 30, f"pages without a wait at {level}", interval=0)  # noqa: B023
 
 
+def test_a_page_under_snapshot_isolation_waits_only_for_its_snapshot(site):
+    """SI1: each transaction asks the other nodes for their clocks, also at the leaseholder."""
+    with contextlib.ExitStack() as stack:
+        sessions = [stack.enter_context(node.connect()) for node in site.nodes]
+        for session in sessions:
+            session.execute("SET compatibility = 'postgresql-18'")
+        block = ["BEGIN ISOLATION LEVEL REPEATABLE READ", *PAGE, "COMMIT"]
+        eventually(lambda: [waits(session, block, 19) for session in sessions] == [19] * 3, 30, "one wait for each page", interval=0)
+
+
 def test_each_node_reads_what_another_has_just_written(site):
     site.lease_shops()
     announced, served = total(site.nodes, ANNOUNCED), total(site.followers, SERVED)
@@ -201,15 +212,22 @@ def test_tables_that_are_mostly_written_pay_nothing(own_cluster):
         INSERT INTO account SELECT generate_series(0, {SHOPS * 8}), 0; INSERT INTO branch SELECT generate_series(0, {SHOPS}), 0""")
     blocks = [["BEGIN", *statements, "COMMIT"] for statements in (TPCB, TRANSFER, QUEUE)]
 
-    def least_waits():
-        """Those of the queue depend on its rows."""
-        return [min(waits(session, block) for _ in range(5)) for block in blocks[:2] for session in site.sessions]
+    def costs(session, block):
+        """Background work only adds to a sample. The calls of leases that a write causes count as announcements."""
+        before = sum(totals(node)["calls"] for node in site.nodes)
+        return waits(session, block), sum(totals(node)["calls"] for node in site.nodes) - before
+
+    def least_costs():
+        """Waits and calls. Those of the queue depend on its rows."""
+        samples = [[costs(session, block) for _ in range(5)] for block in blocks[:2] for session in site.sessions]
+        return [tuple(map(min, zip(*of_block))) for of_block in samples]
 
     site.leader.sql(SWITCH + "off")
-    before = least_waits()
+    before = least_costs()
+    assert all(calls >= waited > 0 for waited, calls in before[1:3] + before[4:])
     site.leader.sql(SWITCH + "on")
     site.lease_shops(lambda: [waits(session, block) for block in blocks for session in site.sessions])
-    assert least_waits() == before
+    assert least_costs() == before
     assert [site.holders(table) for table in ("account", "branch", "journal")] == [set()] * 3
     assert total(site.nodes, ANNOUNCED) == 0
 

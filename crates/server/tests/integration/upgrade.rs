@@ -50,6 +50,7 @@ async fn a_backup_has_the_version_that_its_node_has_agreed_to() {
     until("the first node has agreed", async || versions.borrow().minimum == new).await;
 
     let error = back_up_and_restore(&client, "agreed").await.expect_err("it has the new version");
-    let refusal = format!("the backup is of cluster version {}, and this cluster has version {}", new.0, old.0);
+    let refusal =
+        format!("the backup is of cluster version {}, and this cluster has version {}", new.0, old.0);
     assert_eq!(error.as_db_error().expect("an error of the server").message(), refusal);
 }
