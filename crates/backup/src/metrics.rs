@@ -88,6 +88,10 @@ impl Store for CountedStore {
         Box::pin(async move { self.store.put(name, bytes).await.inspect(|()| self.written.add(count)) })
     }
 
+    fn create<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<bool, Error>> {
+        self.store.create(name, bytes)
+    }
+
     fn get<'a>(&'a self, name: &'a str, range: Option<Range<u64>>) -> BoxFuture<'a, Result<Bytes, Error>> {
         Box::pin(async move {
             self.store.get(name, range).await.inspect(|bytes| self.read.add(bytes.len() as u64))

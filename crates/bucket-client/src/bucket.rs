@@ -9,12 +9,12 @@ use base::backoff::Backoff;
 use base::env::Env;
 use bytes::Bytes;
 use external_storage::{Entry, Error, Location, Store};
-use external_storage::{check_folder, check_name, join};
+use external_storage::{check_folder, check_name, has_content, join};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use object_store::list::PaginatedListOptions;
 use object_store::path::Path;
-use object_store::{Attribute, GetOptions, ObjectStore, ObjectStoreExt as _, PutOptions};
+use object_store::{Attribute, GetOptions, ObjectStore, ObjectStoreExt as _, PutMode, PutOptions};
 use tokio::time::Instant;
 
 use crate::clients::Clients;
@@ -72,14 +72,16 @@ impl Bucket {
     }
 
     /// Finds out by trial whether the bucket needs checksums, because reading its settings takes another permission.
-    async fn write(&self, key: &Path, bytes: &Bytes) -> Result<(), Failure> {
+    async fn write(&self, key: &Path, bytes: &Bytes, mode: &PutMode) -> Result<(), Failure> {
         let checking = self.clients.with_checksums.as_ref();
         if let Some(client) = checking.filter(|_| self.needs_checksums.load(Ordering::Relaxed)) {
-            return self.write_with(client, key, bytes).await;
+            return self.write_with(client, key, bytes, mode).await;
         }
-        let Err(failure) = self.write_with(&self.clients.files, key, bytes).await else { return Ok(()) };
+        let Err(failure) = self.write_with(&self.clients.files, key, bytes, mode).await else {
+            return Ok(());
+        };
         let Some(client) = checking.filter(|_| failure.may_concern_checksum()) else { return Err(failure) };
-        let second = self.write_with(client, key, bytes).await;
+        let second = self.write_with(client, key, bytes, mode).await;
         self.needs_checksums.fetch_or(second.is_ok(), Ordering::Relaxed);
         second.map_err(|second| if second.may_concern_checksum() { failure } else { second })
     }
@@ -89,8 +91,9 @@ impl Bucket {
         client: &Arc<dyn ObjectStore>,
         key: &Path,
         bytes: &Bytes,
+        mode: &PutMode,
     ) -> Result<(), Failure> {
-        self.retrying(|| self.put_once(client.clone(), key, bytes.clone())).await
+        self.retrying(|| self.put_once(client.clone(), key, bytes.clone(), mode.clone())).await
     }
 
     async fn put_once(
@@ -98,12 +101,13 @@ impl Bucket {
         client: Arc<dyn ObjectStore>,
         key: &Path,
         bytes: Bytes,
+        mode: PutMode,
     ) -> object_store::Result<()> {
         let class = match &self.location {
             Location::S3(s3) => s3.storage_class.clone().map(|class| (Attribute::StorageClass, class)),
             _ => None,
         };
-        let options = PutOptions { attributes: class.into_iter().collect(), ..PutOptions::default() };
+        let options = PutOptions { mode, attributes: class.into_iter().collect(), ..PutOptions::default() };
         let key = key.clone();
         let mut putting =
             Box::pin(async move { client.put_opts(&key, bytes.into(), options).await.map(drop) });
@@ -127,8 +131,19 @@ impl Store for Bucket {
     fn put<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let key = self.key(name)?;
-            let put = self.write(&key, &bytes).await;
+            let put = self.write(&key, &bytes, &PutMode::Overwrite).await;
             put.map_err(|failure| failure.into_error("write", &self.location, name))
+        })
+    }
+
+    fn create<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let key = self.key(name)?;
+            match self.write(&key, &bytes, &PutMode::Create).await {
+                Ok(()) => Ok(true),
+                Err(failure) if failure.is_existing_file() => has_content(self, name, &bytes).await,
+                Err(failure) => Err(failure.into_error("write", &self.location, name)),
+            }
         })
     }
 

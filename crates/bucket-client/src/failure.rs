@@ -73,6 +73,11 @@ impl Failure {
         matches!(self, Failure::Answer { status, code, .. } if *status == StatusCode::NOT_FOUND && !is_missing_bucket(code))
     }
 
+    /// Whether a write that must not replace a file has met one. Each kind of store says so with another status.
+    pub fn is_existing_file(&self) -> bool {
+        matches!(self, Failure::Answer { status, code, .. } if matches!(status.as_u16(), 304 | 409 | 412) && !is_passing(code))
+    }
+
     pub fn is_beyond_end(&self) -> bool {
         matches!(self, Failure::Answer { status, .. } if *status == StatusCode::RANGE_NOT_SATISFIABLE)
     }

@@ -58,6 +58,11 @@ impl Mock {
         let planned = self.errors.lock().pop_front();
         let (status, body) = match (planned, head.method, head.uri.path().strip_prefix("/bucket/")) {
             (Some(planned), ..) => error(planned),
+            (_, Method::PUT, Some(name)) if head.headers.contains_key("if-none-match") => {
+                let exists = self.files.get(name, None).await.is_ok();
+                self.files.create(name, body).await.unwrap();
+                if exists { error((412, "PreconditionFailed")) } else { (200, Bytes::new()) }
+            }
             (_, Method::PUT, Some(name)) => {
                 self.files.put(name, body).await.map(|()| (200, Bytes::new())).unwrap()
             }
@@ -130,6 +135,12 @@ async fn a_bucket_is_a_store() {
     }
     assert_eq!(names(store, "").await, [""; 0]);
     assert!(mock.connections.load(Ordering::Relaxed) <= 3, "connections are kept");
+
+    // Each refused write ends its connection.
+    for (content, succeeds) in [("first", true), ("other", false), ("fir", false), ("first", true)] {
+        assert_eq!(store.create("once", content.into()).await, Ok(succeeds), "{content}");
+    }
+    store.delete("once").await.unwrap();
 }
 
 #[tokio::test]

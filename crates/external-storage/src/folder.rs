@@ -21,7 +21,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 
 pub use self::pieces::{FileVersion, Piece, Upload};
-use crate::{Entry, Error, Store, check_folder, check_name, join};
+use crate::{Entry, Error, Store, check_folder, check_name, has_content, join};
 
 const TEMPORARY_SUFFIX: &str = ".partial";
 /// A temporary file that was not written for so long was left by a crash. If not, its `put` fails.
@@ -110,7 +110,7 @@ impl Folder {
     }
 
     /// Opens a temporary file, and makes the directories above it.
-    fn create(&self, temporary: &Path) -> io::Result<File> {
+    fn open_temporary(&self, temporary: &Path) -> io::Result<File> {
         self.check_room()?;
         let open = || OpenOptions::new().write(true).create_new(true).mode(0o660).open(temporary);
         let mut opened = open();
@@ -150,6 +150,22 @@ impl Folder {
             file.sync_all()?;
         }
         fs::rename(temporary, path)?;
+        self.sync_above(path)
+    }
+
+    /// Gives a complete temporary file a second name, unless a file has it. A rename would replace that one.
+    fn link(&self, file: &File, temporary: &Path, path: &Path) -> io::Result<()> {
+        if self.is_durable {
+            file.sync_all()?;
+        }
+        match fs::hard_link(temporary, path) {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+            // The call that has made it may not have synced it yet.
+            _ => self.sync_above(path),
+        }
+    }
+
+    fn sync_above(&self, path: &Path) -> io::Result<()> {
         let mut above = path.ancestors().skip(1).take_while(|directory| directory.starts_with(&self.root));
         above.try_for_each(|directory| self.sync_directory(directory))
     }
@@ -212,12 +228,32 @@ impl Store for Folder {
                 let path = folder.resolve(name)?;
                 let temporary = temporary_path(&path, id);
                 folder.or_discard(&temporary, || {
-                    let mut file = folder.create(&temporary)?;
+                    let mut file = folder.open_temporary(&temporary)?;
                     file.write_all(&bytes)?;
                     folder.publish(&file, &temporary, &path)
                 })
             })
             .await
+        })
+    }
+
+    fn create<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            check_name(name)?;
+            let id = self.env.rng().next_u128();
+            let content = bytes.clone();
+            self.run("write", name, move |folder, name| {
+                let path = folder.resolve(name)?;
+                let temporary = temporary_path(&path, id);
+                let linked = folder.open_temporary(&temporary).and_then(|mut file| {
+                    file.write_all(&content)?;
+                    folder.link(&file, &temporary, &path)
+                });
+                folder.discard(&temporary);
+                linked
+            })
+            .await?;
+            has_content(self, name, &bytes).await
         })
     }
 

@@ -34,10 +34,14 @@ pub use redaction::redact;
 
 /// A set of files. Names are relative, with `/` between their parts: `manifests/a/b.full`.
 ///
-/// A `put` or `delete` that has failed, or whose future was dropped, may still take effect, also later.
+/// A `put`, `create` or `delete` that has failed, or whose future was dropped, may still take effect, also later.
 pub trait Store: Send + Sync + 'static {
     /// Writes or replaces a file of up to about 100 MiB, whole or not at all. It is durable when this returns.
     fn put<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), Error>>;
+
+    /// Writes a small file, unless it exists. Returns whether the file now has these bytes; it is then durable. So of
+    /// several callers with different bytes only one succeeds, and a call whose answer was lost can be repeated.
+    fn create<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<bool, Error>>;
 
     /// Reads a file or a part of it. Returns fewer bytes, or none, if the file ends earlier.
     fn get<'a>(&'a self, name: &'a str, range: Option<Range<u64>>) -> BoxFuture<'a, Result<Bytes, Error>>;
@@ -96,6 +100,14 @@ pub enum Error {
     /// The node that has the folder cannot be reached. It may come back.
     #[error("{1}")]
     NodeDown(NodeId, String),
+}
+
+/// Whether a file has exactly these bytes, for [`Store::create`].
+///
+/// # Errors
+/// If it cannot be read.
+pub async fn has_content(store: &dyn Store, name: &str, bytes: &Bytes) -> Result<bool, Error> {
+    Ok(store.get(name, Some(0..bytes.len() as u64 + 1)).await? == *bytes)
 }
 
 /// The part of a file of `size` bytes that [`Store::get`] returns for a range.

@@ -23,6 +23,14 @@ impl Store for MemoryStore {
         })
     }
 
+    fn create<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            check_name(name)?;
+            let mut files = self.0.lock();
+            Ok(*files.entry(name.to_owned()).or_insert_with(|| bytes.clone()) == bytes)
+        })
+    }
+
     fn get<'a>(&'a self, name: &'a str, range: Option<Range<u64>>) -> BoxFuture<'a, Result<Bytes, Error>> {
         Box::pin(async move {
             check_name(name)?;

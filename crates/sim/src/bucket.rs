@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use base::env::Rng;
 use bytes::Bytes;
-use external_storage::{Entry, Error, Location, MemoryStore, Store, Stores, check_name};
+use external_storage::{Entry, Error, Location, MemoryStore, Store, Stores, check_name, has_content};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -46,8 +46,13 @@ struct State {
 struct Write {
     folder: MemoryStore,
     name: String,
-    /// `None` deletes the file.
-    content: Option<Bytes>,
+    change: Change,
+}
+
+enum Change {
+    Put(Bytes),
+    Create(Bytes),
+    Delete,
 }
 
 /// What becomes of a request.
@@ -134,9 +139,10 @@ impl State {
 
 impl Write {
     fn apply(self) {
-        let writing = match self.content {
-            Some(content) => self.folder.put(&self.name, content),
-            None => self.folder.delete(&self.name),
+        let writing = match self.change {
+            Change::Put(content) => self.folder.put(&self.name, content),
+            Change::Create(content) => self.folder.create(&self.name, content).map(|it| it.map(drop)).boxed(),
+            Change::Delete => self.folder.delete(&self.name),
         };
         writing.now_or_never().expect("memory answers at once").expect("the name was checked");
     }
@@ -149,9 +155,9 @@ struct Client {
 }
 
 impl Client {
-    async fn write(&self, name: &str, content: Option<Bytes>) -> Result<(), Error> {
+    async fn write(&self, name: &str, change: Change) -> Result<(), Error> {
         check_name(name)?;
-        let write = Write { folder: self.bucket.folder(&self.path), name: name.to_owned(), content };
+        let write = Write { folder: self.bucket.folder(&self.path), name: name.to_owned(), change };
         let (fate, key) = {
             let state = &mut *self.bucket.0.lock();
             let fate = state.draw(state.one_of);
@@ -182,7 +188,14 @@ impl Client {
 
 impl Store for Client {
     fn put<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(self.write(name, Some(bytes)))
+        Box::pin(self.write(name, Change::Put(bytes)))
+    }
+
+    fn create<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            self.write(name, Change::Create(bytes.clone())).await?;
+            has_content(self, name, &bytes).await
+        })
     }
 
     fn get<'a>(&'a self, name: &'a str, range: Option<Range<u64>>) -> BoxFuture<'a, Result<Bytes, Error>> {
@@ -194,6 +207,6 @@ impl Store for Client {
     }
 
     fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(self.write(name, None))
+        Box::pin(self.write(name, Change::Delete))
     }
 }

@@ -82,7 +82,7 @@ impl Folder {
             folder.or_discard(&temporary, || {
                 let file = match if_present(OpenOptions::new().write(true).open(&temporary))? {
                     Some(file) => file,
-                    None if offset == 0 => folder.create(&temporary)?,
+                    None if offset == 0 => folder.open_temporary(&temporary)?,
                     None => return Err(incomplete()),
                 };
                 file.write_all_at(&bytes, offset)

@@ -153,3 +153,17 @@ async fn an_upload_is_whole_or_absent() {
     folder.put("f", "xyz".into()).await.unwrap();
     assert_ne!(folder.read_piece("f", None).await.unwrap().version, first.version);
 }
+
+#[tokio::test]
+async fn only_the_first_creator_of_a_file_succeeds() {
+    let (_directory, folder) = folder();
+    let stores: [&dyn Store; 2] = [&folder, &MemoryStore::default()];
+    for store in stores {
+        for (content, succeeds) in [("first", true), ("other", false), ("fir", false), ("first", true)] {
+            assert_eq!(store.create("a/b", Bytes::from(content)).await, Ok(succeeds), "{content}");
+        }
+        assert_eq!(store.get("a/b", None).await.unwrap(), "first");
+        assert!(matches!(store.create("../a", Bytes::new()).await, Err(Error::Invalid(_))));
+    }
+    assert_eq!(fs::read_dir(folder.root.join("a")).unwrap().count(), 1);
+}

@@ -3,6 +3,7 @@
 use std::convert::identity;
 use std::ops::Range;
 
+use base::version::Version;
 use bytes::Bytes;
 use external_storage::folder::{Piece, Upload};
 use external_storage::{Entry, Error, Folder, Store as _};
@@ -38,6 +39,9 @@ calls! {
         => store.list_page(&folder, &after, PIECE_BYTES.get()).await;
     /// Deletes a file.
     Delete delete(name: String) -> Result<(), Error> => store.delete(&name).await;
+    /// Writes a small file, unless it exists.
+    Create create(name: String, bytes: Bytes) -> Result<bool, Error> [since Version::RELEASE_0_6]
+        => store.create(&name, bytes).await;
 }
 
 impl FolderCall {

@@ -131,6 +131,10 @@ impl Store for RemoteFolder {
         })
     }
 
+    fn create<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(self.call(FolderCall::create(name.to_owned(), bytes)))
+    }
+
     fn get<'a>(&'a self, name: &'a str, range: Option<Range<u64>>) -> BoxFuture<'a, Result<Bytes, Error>> {
         Box::pin(async move {
             for _ in 0..ATTEMPTS {
