@@ -16,7 +16,7 @@ use crate::encryption::{ChainKey, Keyring};
 use crate::error::{Error, Result, damaged};
 use crate::manifest::Manifest;
 use crate::merge::Contents;
-use crate::names::{LATEST, LayerName, MANIFESTS, Moment};
+use crate::names::{LATEST, LayerName, MANIFESTS, Moment, PROBE};
 use crate::path::Listing;
 use crate::reader::{Run, RunReader};
 use crate::writer::RunWriter;
@@ -115,10 +115,40 @@ impl Collection {
             (latest, Some(named)) if latest.is_none_or(|it| it.end < named.end) => {
                 Err(Error::Missing(named.manifest()))
             }
-            (Some(latest), _) => Ok(latest.clone()),
+            (Some(_), _) => self.latest_with_full(&listing, |_| true).await?.cloned().ok_or_else(no_full_yet),
             (None, _) => Err(Error::NoBackup("there is no backup at this location".to_owned())),
         };
         Ok((listing, latest))
+    }
+
+    /// Of the chosen layers the one that ends last, without the chains that still wait for their first full backup.
+    async fn latest_with_full<'a>(
+        &self,
+        listing: &'a Listing,
+        is_chosen: impl Fn(&LayerName) -> bool,
+    ) -> Result<Option<&'a LayerName>> {
+        let mut waiting: Vec<&str> = Vec::new();
+        loop {
+            let layers = listing.layers().iter().filter(|it| is_chosen(it) && !waiting.contains(&&*it.chain));
+            let latest = layers.max_by_key(|layer| (layer.end, layer.is_full()));
+            match latest {
+                Some(layer) if self.precedes_full(listing, layer).await? => waiting.push(&layer.chain),
+                _ => return Ok(latest),
+            }
+        }
+    }
+
+    /// Whether an increment was written before the first full backup of its chain. Not if that one is lost.
+    async fn precedes_full(&self, listing: &Listing, layer: &LayerName) -> Result<bool> {
+        let Err(first) = listing.path_to(layer, None) else { return Ok(false) };
+        match (self.layer(first).await, self.layer(layer).await) {
+            (Ok(first), Ok(own)) => {
+                Ok(first.manifest.follows.is_empty() && !own.manifest.follows.iter().any(LayerName::is_full))
+            }
+            (Err(error @ Error::Store(_)), _) | (_, Err(error @ Error::Store(_))) => Err(error),
+            // Whoever needs these manifests reports them.
+            _ => Ok(false),
+        }
     }
 
     /// The names of the layers that give the state at a moment, and that moment. `from` is the path of a full backup.
@@ -181,11 +211,11 @@ impl Collection {
     pub async fn path_before(&self, full: &LayerName) -> Result<Vec<LayerName>> {
         let listing = self.list().await?;
         let own = listing.ending_at(&full.chain, full.end).iter().find(|layer| !layer.is_full());
-        let earlier =
-            listing.layers().iter().filter(|layer| layer.chain != full.chain && layer.end <= full.end);
-        let Some(last) = own.or_else(|| earlier.max_by_key(|layer| (layer.end, layer.is_full()))) else {
-            return Ok(Vec::new());
+        let last = match own {
+            Some(own) if !self.precedes_full(&listing, own).await? => Some(own),
+            _ => self.latest_with_full(&listing, |it| it.chain != full.chain && it.end <= full.end).await?,
         };
+        let Some(last) = last else { return Ok(Vec::new()) };
         match listing.path_to(last, None) {
             Ok(path) => Ok(path),
             Err(after_gap) => Err(gap_before(&self.layer(after_gap).await?.manifest)),
@@ -205,6 +235,15 @@ impl Collection {
         let name = manifest.name.manifest();
         self.store.put(&name, manifest.encode(key)).await.map_err(Error::Store)?;
         self.store.put(LATEST, pointer(&name).into()).await.map_err(Error::Store)
+    }
+
+    /// Whether the store really refuses to create a file that exists. Some servers ignore that condition.
+    ///
+    /// # Errors
+    /// If the store fails.
+    pub async fn can_create(&self) -> Result<bool> {
+        let first = self.store.create(PROBE, "first".into()).await.map_err(Error::Store)?;
+        Ok(first != self.store.create(PROBE, "second".into()).await.map_err(Error::Store)?)
     }
 
     /// The layer that the file `LATEST` names. It has existed; later ones may exist.
@@ -229,10 +268,15 @@ fn pointer(manifest: &str) -> String {
     format!("{manifest}\n{}\n", Hex(&sha256(manifest.as_bytes())))
 }
 
+fn no_full_yet() -> Error {
+    Error::NoBackup("there are only increments from before the first full backup".to_owned())
+}
+
 /// The error for an increment whose predecessor is not there.
 pub(crate) fn gap_before(increment: &Manifest) -> Error {
     match increment.follows.iter().find(|layer| Some(layer.end) == increment.name.start) {
         Some(lost) => Error::Missing(lost.manifest()),
+        None if increment.follows.is_empty() => no_full_yet(),
         None => damaged(&increment.name.manifest(), "no backup ends where it begins"),
     }
 }

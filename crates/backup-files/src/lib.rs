@@ -10,6 +10,7 @@
 //! This crate knows keys, values and timestamps. It knows nothing of tables, and needs no cluster.
 
 mod block;
+mod coarse;
 mod collection;
 mod encryption;
 mod error;

@@ -37,7 +37,8 @@ pub struct Manifest {
     pub scope: Bytes,
     /// An increment has all versions, and not only the last of each key.
     pub has_history: bool,
-    /// Layers of its chain that existed when it was written, so that their loss is noticed.
+    /// Layers of its chain that existed when it was written, so that their loss is noticed. An increment without any
+    /// begins a chain whose first full backup comes later.
     pub follows: Vec<LayerName>,
     /// The run with the descriptors.
     pub catalog: Vec<FileRef>,

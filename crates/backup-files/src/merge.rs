@@ -13,6 +13,7 @@ use futures::future::try_join_all;
 use crate::block::Entry;
 use crate::collection::{Collection, Layer};
 use crate::error::Result;
+use crate::manifest::FileRef;
 use crate::reader::{Run, RunReader, overlaps};
 use crate::scratch::Scratch;
 use crate::sums::{SpanCursor, Sum, Sums};
@@ -109,21 +110,11 @@ impl Collection {
         Ok(merge)
     }
 
-    async fn write_run(&self, mut merge: Merge, scratch: &Scratch, number: usize) -> Result<Run> {
+    async fn write_run(&self, merge: Merge, scratch: &Scratch, number: usize) -> Result<Run> {
         let (store, key) = (scratch.store.clone(), Some(scratch.key.clone()));
-        let mut run =
-            Run { store: store.clone(), folder: "run".to_owned(), key: key.clone(), files: Vec::new() };
-        let mut writer = RunWriter::new(store, run.folder.clone(), number.to_string(), key, self.limits);
-        while let Some(entries) = merge.next_entries().await? {
-            for entry in entries {
-                writer.push(entry);
-                if writer.is_full() {
-                    run.files.extend(writer.flush().await?);
-                }
-            }
-        }
-        run.files.extend(writer.flush().await?);
-        Ok(run)
+        let folder = "run".to_owned();
+        let writer = RunWriter::new(store.clone(), folder.clone(), number.to_string(), key.clone(), self.limits);
+        Ok(Run { store, folder, key, files: merge.write(writer).await? })
     }
 
     /// The sums of the state at the end of a path, for the keys in `within` of each of these sorted spans.
@@ -157,6 +148,21 @@ impl Merge {
     pub async fn next_rows(&mut self) -> Result<Option<Vec<(Key, Bytes)>>> {
         let row = |entry: Entry| Some((entry.key, entry.value?));
         Ok(self.next_entries().await?.map(|entries| entries.into_iter().filter_map(row).collect()))
+    }
+
+    /// Writes all that is left as a run, with the tombstones.
+    pub(crate) async fn write(mut self, mut writer: RunWriter) -> Result<Vec<FileRef>> {
+        let mut files = Vec::new();
+        while let Some(entries) = self.next_entries().await? {
+            for entry in entries {
+                writer.push(entry);
+                if writer.is_full() {
+                    files.extend(writer.flush().await?);
+                }
+            }
+        }
+        files.extend(writer.flush().await?);
+        Ok(files)
     }
 
     /// All that is left, for small spans.

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   LATEST                                     names the manifest that was written last
+//!   PROBE                                      tests the store for a standby
 //!   manifests/<chain>/<end>-<tag>.full
 //!   manifests/<chain>/<end>-<tag>-<start>.inc
 //!   data/<chain>/<end>-<tag>/<file>
@@ -13,6 +14,7 @@ use base::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub(crate) const LATEST: &str = "LATEST";
+pub(crate) const PROBE: &str = "PROBE";
 pub(crate) const MANIFESTS: &str = "manifests";
 pub(crate) const DATA: &str = "data";
 

@@ -80,7 +80,16 @@ impl Listing {
         last: &'a LayerName,
         from: Option<&'a LayerName>,
     ) -> Result<Vec<LayerName>, &'a LayerName> {
-        let (mut path, mut layer) = (vec![last.clone()], last);
+        let path = self.walk_back(last, from);
+        match path.last() {
+            Some(&first) if !first.is_full() => Err(first),
+            _ => Ok(path.into_iter().rev().cloned().collect()),
+        }
+    }
+
+    /// `last` and the layers before it, as far as a full backup or a gap. Of two increments it takes the longer one.
+    pub(crate) fn walk_back<'a>(&'a self, last: &'a LayerName, from: Option<&'a LayerName>) -> Vec<&'a LayerName> {
+        let (mut path, mut layer) = (vec![last], last);
         while let Some(start) = layer.start {
             let mut before = self.ending_at(&layer.chain, start).iter();
             let next = match from {
@@ -88,11 +97,44 @@ impl Listing {
                 Some(_) => before.find(|layer| !layer.is_full()),
                 None => before.next(),
             };
-            layer = next.ok_or(layer)?;
+            let Some(next) = next else { break };
+            layer = next;
+            path.push(layer);
+        }
+        path
+    }
+
+    /// The fewest increments that lead to the end of `last`, of which the first starts at or before `position`.
+    /// `None` if there is a gap.
+    pub fn increments_after(&self, last: &LayerName, position: Timestamp) -> Option<Vec<LayerName>> {
+        let (mut path, mut end) = (Vec::new(), last.end);
+        while end > position {
+            let mut increments = self.ending_at(&last.chain, end).iter().filter(|layer| !layer.is_full());
+            let shortest = increments.clone().rfind(|layer| layer.start <= Some(position));
+            let layer = shortest.or_else(|| increments.next())?;
+            end = layer.start?;
             path.push(layer.clone());
         }
         path.reverse();
-        Ok(path)
+        Some(path)
+    }
+
+    /// The last moment on the path to `last` that can still be restored when its small increments have been deleted: the
+    /// end of a coarse increment, or of the full backup. `None` if no path leads to `last`.
+    pub fn lasting_end(&self, last: &LayerName) -> Option<Timestamp> {
+        let last = self.ending_at(&last.chain, last.end).first()?;
+        let path = self.path_to(last, None).ok()?;
+        path.iter().rfind(|layer| layer.is_full() || self.has_shorter(layer)).map(|layer| layer.end)
+    }
+
+    fn has_shorter(&self, layer: &LayerName) -> bool {
+        self.ending_at(&layer.chain, layer.end).iter().any(|other| other.start > layer.start)
+    }
+
+    /// Whether a longer increment has taken the place of this one.
+    pub(crate) fn has_longer(&self, layer: &LayerName) -> bool {
+        let mut others = self.ending_at(&layer.chain, layer.end).iter();
+        others.any(|other| !other.is_full() && other.start < layer.start)
     }
 
     /// Each full backup with its increments, the oldest first.

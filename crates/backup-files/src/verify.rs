@@ -154,11 +154,12 @@ impl Check<'_> {
     /// Checks that the layers that it knows of are still there. Retention deletes all before the oldest full backup.
     fn links(&mut self, listing: &Listing, layer: &Layer, oldest_full: Timestamp) -> Result<()> {
         let name = &layer.manifest.name;
-        if name.start.is_some_and(|start| listing.ending_at(&name.chain, start).is_empty()) {
+        let begins_chain = layer.manifest.follows.is_empty();
+        if !begins_chain && name.start.is_some_and(|start| listing.ending_at(&name.chain, start).is_empty()) {
             self.note::<()>(Err(gap_before(&layer.manifest)))?;
         }
         for other in layer.manifest.follows.iter().filter(|other| other.end > oldest_full) {
-            if listing.layers.binary_search(other).is_err() {
+            if listing.layers.binary_search(other).is_err() && !listing.has_longer(other) {
                 self.note::<()>(Err(Error::Missing(other.manifest())))?;
             }
         }

@@ -73,6 +73,12 @@ impl History {
         history
     }
 
+    /// Begins a chain with increments, as the schedule for a standby does.
+    pub fn begin_chain_without_full(&mut self) {
+        self.tip = LayerName { chain: format!("later-{OWNER:016x}"), ..self.tip.full(0) };
+        self.follows.clear();
+    }
+
     fn random_key(&self) -> Key {
         Key::new(vec![3, self.rng.below(4) as u8, self.rng.below(40) as u8])
     }

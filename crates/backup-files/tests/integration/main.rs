@@ -1,5 +1,6 @@
 //! Collections in memory, written from a random history and compared with it.
 
+mod coarse;
 mod damage;
 mod fuzz;
 mod history;
