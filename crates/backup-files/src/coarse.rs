@@ -33,7 +33,12 @@ impl LayerName {
 impl Listing {
     /// The increments up to `last` that should become coarse ones: those of each period that has ended, since the
     /// nearest full backup. `running` has the ends of the full backups that are still being written.
-    pub fn groups_to_merge(&self, last: &LayerName, period: Duration, running: &[Timestamp]) -> Vec<Vec<LayerName>> {
+    pub fn groups_to_merge(
+        &self,
+        last: &LayerName,
+        period: Duration,
+        running: &[Timestamp],
+    ) -> Vec<Vec<LayerName>> {
         let mut path = self.walk_back(last, None);
         path.retain(|layer| !layer.is_full());
         path.reverse();

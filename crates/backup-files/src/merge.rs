@@ -113,7 +113,8 @@ impl Collection {
     async fn write_run(&self, merge: Merge, scratch: &Scratch, number: usize) -> Result<Run> {
         let (store, key) = (scratch.store.clone(), Some(scratch.key.clone()));
         let folder = "run".to_owned();
-        let writer = RunWriter::new(store.clone(), folder.clone(), number.to_string(), key.clone(), self.limits);
+        let writer =
+            RunWriter::new(store.clone(), folder.clone(), number.to_string(), key.clone(), self.limits);
         Ok(Run { store, folder, key, files: merge.write(writer).await? })
     }
 

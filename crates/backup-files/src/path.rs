@@ -88,7 +88,11 @@ impl Listing {
     }
 
     /// `last` and the layers before it, as far as a full backup or a gap. Of two increments it takes the longer one.
-    pub(crate) fn walk_back<'a>(&'a self, last: &'a LayerName, from: Option<&'a LayerName>) -> Vec<&'a LayerName> {
+    pub(crate) fn walk_back<'a>(
+        &'a self,
+        last: &'a LayerName,
+        from: Option<&'a LayerName>,
+    ) -> Vec<&'a LayerName> {
         let (mut path, mut layer) = (vec![last], last);
         while let Some(start) = layer.start {
             let mut before = self.ending_at(&layer.chain, start).iter();

@@ -3,7 +3,7 @@
 use datum::error::sqlstate;
 use external_connections::{ConnectionUser, Dependent, parse_location};
 use external_storage::Location;
-use jobs::{Result, decode};
+use jobs::Result;
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
@@ -53,7 +53,7 @@ impl ConnectionUser for Service {
         Box::pin(async move {
             let schedules = self.node().durable_jobs.read_schedules().await?;
             for schedule in schedules.iter().filter(|it| it.kind() == BACKUP) {
-                let state: State = decode(&schedule.state)?;
+                let state = State::decode(&schedule.state)?;
                 if matches!(state.target.destination, Destination::Connection(used, _) if used == connection)
                 {
                     return Ok(Some(Dependent::Schedule(schedule.name().to_string())));

@@ -12,6 +12,7 @@ mod backing_up;
 mod destination;
 mod error;
 mod lineage;
+mod merging;
 mod metrics;
 pub mod planted;
 mod reading;
@@ -41,6 +42,7 @@ use crate::metrics::Metrics;
 
 /// The kinds of jobs, as SHOW JOBS names them.
 const BACKUP: &str = "BACKUP";
+const MERGE: &str = "BACKUP MERGE";
 const RESTORE: &str = "RESTORE";
 
 /// What a [`Service`] is built from.
@@ -95,6 +97,7 @@ impl Service {
         Kinds {
             workers: vec![
                 (BACKUP, Arc::new(backing_up::BackupWorker(self.clone()))),
+                (MERGE, Arc::new(merging::MergeWorker(self.clone()))),
                 (RESTORE, Arc::new(restoring::RestoreWorker(self.clone()))),
             ],
             planners: vec![(BACKUP, Arc::new(schedule::BackupPlanner(self.env.rng().child())))],

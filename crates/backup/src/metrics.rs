@@ -61,7 +61,7 @@ impl Service {
         let mut schedules = self.node().durable_jobs.known_schedules();
         schedules.retain(|schedule| schedule.kind() == BACKUP);
         let states: Vec<State> =
-            schedules.iter().filter_map(|schedule| jobs::decode(&schedule.state).ok()).collect();
+            schedules.iter().filter_map(|schedule| State::decode(&schedule.state).ok()).collect();
         let due = schedules
             .iter()
             .map(Schedule::owes_from)

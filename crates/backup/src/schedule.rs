@@ -4,19 +4,21 @@
 //!   full ─ increment ─ increment ─┬─ increment ─ increment ─ …      increments go on while a full backup is written
 //!                                 └─ full                           it lies at the end of an increment
 //! ```
+//! With the option `standby` a chain begins with increments, and its first full backup is like the later ones.
 
 use std::time::Duration;
 
 use backup_files::LayerName;
 use base::Timestamp;
 use base::env::Rng;
+use bytes::Bytes;
 use datum::error::sqlstate;
 use jobs::{Event, JobStatus, NewJob, Planner, Recurrence, Schedule, decode, encode};
 use serde::{Deserialize, Serialize};
 
 use crate::backing_up::{Details, Scheduled, Target};
 use crate::error::UNDEFINED_FILE;
-use crate::{Check, Summary, whole_microseconds};
+use crate::{BACKUP, Check, MERGE, Service, Summary, merging, whole_microseconds};
 
 /// An increment ends this long ago. Then it seldom waits for a commit, or makes one move its timestamp.
 const LAG: Duration = Duration::from_millis(500);
@@ -26,13 +28,15 @@ const RETRY: Duration = Duration::from_secs(300);
 const SLOW: Duration = Duration::from_secs(60);
 /// So many full backups without a check are remembered.
 const UNCHECKED_MAX: usize = 64;
+/// Of the schedule that a promotion creates.
+const STANDBY_RETENTION: Duration = Duration::from_secs(2 * 86_400);
 
 /// When the full backup after one at `end` is due. That one was due a moment after its end.
 fn next_full(full: Option<&Recurrence>, end: Timestamp) -> Timestamp {
     full.map_or(Timestamp::MAX, |full| full.next(end.add(2 * LAG)))
 }
 
-/// The state of a schedule.
+/// The state of a schedule. It is stored by [`State::encode`].
 #[derive(Clone, Serialize, Deserialize)]
 pub struct State {
     pub target: Target,
@@ -54,9 +58,21 @@ pub struct State {
     is_behind: bool,
     /// Of the last increment, and of the last full backup.
     problems: [Option<String>; 2],
+    /// With the option `standby`. It is stored behind the other fields, since cluster version 9.
+    #[serde(skip)]
+    pub standby: Option<Standby>,
 }
 
-/// A chain that has a full backup.
+/// What only a schedule with the option `standby` has.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Standby {
+    /// The chain has no full backup yet. [`Chain::last_full`] only says where it begins.
+    lacks_full: bool,
+    /// A job merges small increments.
+    is_merging: bool,
+}
+
+/// A chain to which increments can be added.
 #[derive(Clone, Serialize, Deserialize)]
 struct Chain {
     /// The layer that ends last.
@@ -79,30 +95,74 @@ impl State {
             running: Vec::new(),
             is_behind: false,
             problems: [None, None],
+            standby: None,
         }
+    }
+
+    /// With the option `standby`, and a full backup each day.
+    pub fn for_standby(target: Target, owner: u64) -> datum::Result<State> {
+        let state = State::new(target, Some(Recurrence::parse("@daily")?), Some(STANDBY_RETENTION), owner);
+        Ok(State { standby: Some(Standby::default()), ..state })
+    }
+
+    pub fn encode(&self) -> Bytes {
+        self.standby.as_ref().map_or_else(|| encode(self), |standby| encode(&(self, standby)))
+    }
+
+    pub fn decode(bytes: &[u8]) -> datum::Result<State> {
+        decode(bytes).or_else(|_| {
+            let (state, standby): (State, Standby) = decode(bytes)?;
+            Ok(State { standby: Some(standby), ..state })
+        })
+    }
+
+    /// The next increment starts at its end. In a chain that has no layer yet, no manifest has this name.
+    pub fn tip(&self) -> Option<&LayerName> {
+        self.chain.as_ref().map(|chain| &chain.tip)
+    }
+
+    /// For a schedule with the option `standby`: begins a chain whose first increment starts at this moment.
+    pub fn begin_chain_at(&mut self, start: Timestamp, rng: &Rng) -> LayerName {
+        let first = LayerName::first(start, self.owner, rng.next_u64());
+        self.chain = Some(Chain { tip: first.clone(), last_full: first.clone(), next_full: start });
+        self.standby.get_or_insert_default().lacks_full = true;
+        first
+    }
+
+    fn lacks_full(&self) -> bool {
+        self.standby.as_ref().is_some_and(|standby| standby.lacks_full)
     }
 
     /// For CREATE OR REPLACE. The chain goes on if it has the same objects and key; its first job looks whether it is at
     /// the new destination.
     pub fn replace(schedule: &mut Schedule, mut new: State) -> datum::Result<()> {
-        let old: State = decode(&schedule.state)?;
-        if (&old.target.scope, &old.target.key) == (&new.target.scope, &new.target.key) {
-            new = State { target: new.target, full: new.full, retention: new.retention, ..old };
-            if let Some(chain) = &mut new.chain {
+        let old = State::decode(&schedule.state)?;
+        let goes_on = (&old.target.scope, &old.target.key) == (&new.target.scope, &new.target.key);
+        if old.standby.is_some() && !(goes_on && new.standby.is_some()) {
+            let message = "a schedule for a standby keeps that option and its passphrase";
+            return Err(datum::Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+                .hint("Drop it, and create another one. The standby then needs a full copy."));
+        }
+        if goes_on {
+            let standby = old.standby.clone().or(new.standby);
+            new = State { target: new.target, full: new.full, retention: new.retention, standby, ..old };
+            let has_full = !new.lacks_full();
+            if let Some(chain) = new.chain.as_mut().filter(|_| has_full) {
                 chain.next_full = next_full(new.full.as_ref(), chain.last_full.end);
             }
         } else {
             (new.owner, new.unchecked) = (old.owner, old.unchecked);
             (schedule.protected, schedule.done_until, schedule.last_error) = (None, None, None);
         }
-        schedule.state = encode(&new);
+        schedule.state = new.encode();
         Ok(())
     }
 
     fn start(&mut self, schedule: &Schedule, layer: LayerName) -> NewJob {
         let follows = match &self.chain {
             Some(chain) if chain.tip.chain != layer.chain => Vec::new(),
-            Some(chain) if chain.tip == chain.last_full => vec![chain.tip.clone()],
+            Some(chain) if self.lacks_full() && chain.tip.is_full() => Vec::new(),
+            Some(chain) if self.lacks_full() || chain.tip == chain.last_full => vec![chain.tip.clone()],
             Some(chain) => vec![chain.tip.clone(), chain.last_full.clone()],
             None => Vec::new(),
         };
@@ -119,6 +179,9 @@ impl State {
 
     /// The next backup, unless the last one still runs.
     fn start_next(&mut self, schedule: &Schedule, now: Timestamp, rng: &Rng) -> Option<NewJob> {
+        if self.standby.is_some() && self.chain.is_none() {
+            self.begin_chain_at(whole_microseconds(now), rng);
+        }
         let layer = match self.chain.as_ref().filter(|_| self.full.is_some()) {
             Some(Chain { tip, .. }) => {
                 let end = whole_microseconds(now.sub(LAG)).max(tip.end.add(Duration::from_micros(1)));
@@ -134,6 +197,17 @@ impl State {
             self.problems[0] = Some("the last increment has not ended: see SHOW JOBS".to_owned());
         }
         Some(self.start(schedule, layer?))
+    }
+
+    /// The job that merges small increments, if this one ends a period.
+    fn start_merge(&mut self, schedule: &Schedule, layer: &LayerName) -> Option<NewJob> {
+        let standby =
+            self.standby.as_mut().filter(|standby| !standby.is_merging && merging::is_due(layer))?;
+        standby.is_merging = true;
+        let fulls = self.running.iter().filter(|other| other.is_full());
+        let running_fulls = fulls.map(|full| full.end).collect();
+        let details = merging::Details { target: self.target.clone(), last: layer.clone(), running_fulls };
+        Some(details.job(format!("merge the increments of schedule \"{}\"", schedule.name())))
     }
 
     /// Takes the end of a job. Returns whether a later moment can be restored now.
@@ -152,7 +226,9 @@ impl State {
         } else if layer.is_full() {
             self.full_failed.get_or_insert(layer.end);
         }
-        if has_succeeded && details.follows.is_empty() {
+        // CREATE OR REPLACE may have added the option `standby`, and a chain, while a first full backup was written.
+        let has_other_chain = self.standby.is_some() && self.chain.is_some();
+        if has_succeeded && layer.is_full() && details.follows.is_empty() && !has_other_chain {
             self.chain = Some(Chain { tip: layer.clone(), last_full: layer.clone(), next_full });
             self.problems[0] = None;
             return Ok(true);
@@ -175,7 +251,24 @@ impl State {
             (false, false) if is_broken => (self.chain, self.is_behind) = (None, true),
             (false, false) => {}
         }
+        if let Some(standby) = &mut self.standby {
+            standby.lacks_full &= !(has_succeeded && layer.is_full());
+        }
         Ok(has_succeeded && !layer.is_full())
+    }
+}
+
+impl Service {
+    /// The schedule with the option `standby`. A cluster has at most one.
+    pub(crate) async fn standby_schedule(&self) -> jobs::Result<Option<(Schedule, State)>> {
+        let schedules = self.node().durable_jobs.read_schedules().await?;
+        for schedule in schedules.into_iter().filter(|schedule| schedule.kind() == BACKUP) {
+            let state = State::decode(&schedule.state)?;
+            if state.standby.is_some() {
+                return Ok(Some((schedule, state)));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -188,9 +281,14 @@ impl Planner for BackupPlanner {
         event: Event<'_>,
         now: Timestamp,
     ) -> datum::Result<Vec<NewJob>> {
-        let (mut state, mut jobs): (State, _) = (decode(&schedule.state)?, Vec::new());
+        let (mut state, mut jobs) = (State::decode(&schedule.state)?, Vec::new());
         match event {
             Event::Due => jobs.extend(state.start_next(schedule, now, &self.0)),
+            Event::Ended { job, .. } if job.kind == MERGE => {
+                if let Some(standby) = &mut state.standby {
+                    standby.is_merging = false;
+                }
+            }
             Event::Ended { job, details } => {
                 let details: Details = decode(details)?;
                 // It is not there if CREATE OR REPLACE has begun another chain.
@@ -200,8 +298,10 @@ impl Planner for BackupPlanner {
                 state.running.remove(index);
                 let has_advanced = state.note_end(job, &details, now)?;
                 if has_advanced {
-                    (schedule.done_until, schedule.due_since) =
-                        (Some(details.layer.end), state.is_behind.then_some(now));
+                    schedule.due_since = state.is_behind.then_some(now);
+                    if !state.lacks_full() {
+                        schedule.done_until = Some(details.layer.end);
+                    }
                 }
                 if job.state == jobs::State::Failed {
                     schedule.run_by(now.add(RETRY));
@@ -218,6 +318,9 @@ impl Planner for BackupPlanner {
                     {
                         jobs.push(state.start(schedule, layer));
                     }
+                    if has_advanced {
+                        jobs.extend(state.start_merge(schedule, &details.layer));
+                    }
                     if state.is_behind && (has_advanced || is_new_chain) {
                         jobs.extend(state.start_next(schedule, now, &self.0));
                     }
@@ -225,11 +328,11 @@ impl Planner for BackupPlanner {
             }
         }
         // The next increment begins at the tip, or at the end of the first full backup.
-        let next_start = state.chain.as_ref().map(|chain| &chain.tip).or(state.running.last());
+        let next_start = state.tip().or(state.running.last());
         schedule.protected = next_start.filter(|_| state.full.is_some()).map(|layer| layer.end);
         schedule.last_error =
             state.problems.iter().flatten().cloned().reduce(|all, next| format!("{all}; {next}"));
-        schedule.state = encode(&state);
+        schedule.state = state.encode();
         Ok(jobs)
     }
 }

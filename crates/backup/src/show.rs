@@ -8,7 +8,7 @@ use catalog::backup::PartKind;
 use datum::error::sqlstate;
 use exec::backups::{self, BackedUpObject, FullBackup, HistoryEvent, Secret};
 use futures::{StreamExt as _, stream};
-use jobs::{Result, decode};
+use jobs::Result;
 use sql_eval::deparse::quote_name;
 
 use crate::backing_up::name_of;
@@ -83,7 +83,7 @@ impl Service {
                 for schedule in
                     self.node().durable_jobs.read_schedules().await?.iter().filter(|it| it.kind() == BACKUP)
                 {
-                    let State { target, owner, .. } = decode(&schedule.state)?;
+                    let State { target, owner, .. } = State::decode(&schedule.state)?;
                     let location = self.locate(&target.destination).await?;
                     collections.push((self.collection(&location, Keyring::of_key(target.key))?, Some(owner)));
                 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use backup_files::{ChainKey, Collection, Keyring, LayerName, Moment};
 use base::Timestamp;
+use base::version::Version;
 use catalog::Descriptor;
 use catalog::backup::Scope;
 use datum::error::sqlstate;
@@ -20,7 +21,7 @@ use proto::BoxFuture;
 use crate::backing_up::{self, Target};
 use crate::error::{OrJobError as _, UNDEFINED_FILE, failed};
 use crate::reading::PathEnds;
-use crate::schedule::State;
+use crate::schedule::{Standby, State};
 use crate::{BACKUP, RESTORE, Service, Summary, restoring, whole_microseconds};
 
 /// How long RESTORE waits for the increment that will contain its moment, and how often it looks.
@@ -255,7 +256,7 @@ impl Service {
                     && schedule.done_until < Some(at)
                     && (now.sub(wait_max)..until).contains(&schedule.owes_from())
                 {
-                    let place = self.locate(&decode::<State>(&schedule.state)?.target.destination).await;
+                    let place = self.locate(&State::decode(&schedule.state)?.target.destination).await;
                     is_coming |= place.is_ok_and(|place| place.is_same_place(location));
                 }
             }
@@ -267,12 +268,61 @@ impl Service {
         Ok(())
     }
 
+    /// Checks what the option `standby` needs.
+    async fn check_standby_schedule(
+        &self,
+        name: Option<&str>,
+        backup: &Backup,
+        has_increments: bool,
+        collection: &Collection,
+    ) -> Result<()> {
+        self.node().require_version(Version::RELEASE_0_6, "a schedule for a standby")?;
+        let needs = |what: &str, hint: &str| -> Result<()> {
+            Err(failed(sqlstate::INVALID_PARAMETER_VALUE, format!("option \"standby\" needs {what}"), hint))
+        };
+        if backup.scope != Scope::Cluster {
+            return needs("a backup of the whole cluster", "Leave out DATABASE and TABLE.");
+        }
+        if backup.into.passphrase.is_none() {
+            return needs("a passphrase", "Add encryption_passphrase = '...'.");
+        }
+        if !has_increments {
+            return needs("increments", "Use RECURRING '@every 1s', and leave out FULL BACKUP ALWAYS.");
+        }
+        if let Some((other, _)) = self.standby_schedule().await?
+            && Some(other.name()) != name
+        {
+            let message = format!("schedule \"{}\" already has the option \"standby\"", other.name());
+            return Err(failed(
+                sqlstate::DUPLICATE_OBJECT,
+                message,
+                "Several standbys can follow one schedule.",
+            ));
+        }
+        if !collection.can_create().await.or_job_error()? {
+            return needs(
+                "a store with conditional writes",
+                "This server ignores If-None-Match. Upgrade it.",
+            );
+        }
+        Ok(())
+    }
+
     async fn submit_schedule(
         &self,
         caller: Caller,
         schedule: backups::Schedule,
     ) -> Result<Option<ScheduleStatus>> {
-        let backups::Schedule { name, if_exists, backup, recurring, full, retention, first_run } = schedule;
+        let backups::Schedule {
+            name,
+            if_exists,
+            backup,
+            is_for_standby,
+            recurring,
+            full,
+            retention,
+            first_run,
+        } = schedule;
         let (jobs, recurrence) = (&self.node().durable_jobs, Recurrence::parse(&recurring)?);
         let interval = recurrence.interval(self.now().await?);
         let full = match &full {
@@ -288,12 +338,16 @@ impl Service {
             return Ok(None);
         }
         let (_, collection) = self.open(&backup.into).await?;
-        let old_key = existing.and_then(|old| decode::<State>(&old.state).ok()?.target.key);
+        if is_for_standby {
+            self.check_standby_schedule(name.as_deref(), &backup, full.is_some(), &collection).await?;
+        }
+        let old_key = existing.and_then(|old| State::decode(&old.state).ok()?.target.key);
         let key = match (old_key, &backup.into.passphrase) {
             (Some(key), Some(passphrase)) if key.is_of(&self.env, &passphrase.0).await => Some(key),
             (_, passphrase) => self.new_key(&collection, &backup.into.url, passphrase.as_ref()).await?,
         };
-        let state = State::new(self.target(backup, key)?, full, retention, self.env.rng().next_u64());
+        let mut state = State::new(self.target(backup, key)?, full, retention, self.env.rng().next_u64());
+        state.standby = is_for_standby.then(Standby::default);
         let (description, user) = (caller.description, caller.role);
         let new = NewSchedule {
             name,
@@ -302,7 +356,7 @@ impl Service {
             user,
             recurrence,
             first_run,
-            state: encode(&state),
+            state: state.encode(),
         };
         let on_conflict = |other: &mut jobs::Schedule| match if_exists {
             IfExists::Keep => Ok(false),

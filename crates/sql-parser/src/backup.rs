@@ -12,6 +12,7 @@ use crate::clause::{Argument, IfExists, JobCommand, TableTarget, Targets};
 const DETACHED: KnownOption = ("detached", None);
 const PASSPHRASE: KnownOption = ("encryption_passphrase", Some(Argument::Passphrase));
 const REVISION_HISTORY: KnownOption = ("revision_history", None);
+const STANDBY: KnownOption = ("standby", None);
 
 const BACKUP_OPTIONS: [KnownOption; 3] = [REVISION_HISTORY, PASSPHRASE, DETACHED];
 const SCHEDULE_OPTIONS: [KnownOption; 2] =
@@ -82,7 +83,8 @@ impl Parser<'_> {
         self.expect(K::INTO)?;
         operands.push(self.operand(Argument::Url)?);
         // Nobody waits for a scheduled backup, so `detached` says nothing new.
-        let revision_history = self.with_options(&BACKUP_OPTIONS, operands)?.contains(&REVISION_HISTORY.0);
+        let on = self.with_options(&[REVISION_HISTORY, PASSPHRASE, DETACHED, STANDBY], operands)?;
+        let (revision_history, standby) = (on.contains(&REVISION_HISTORY.0), on.contains(&STANDBY.0));
         self.expect_word("recurring")?;
         operands.push(self.operand(Argument::Recurring)?);
         let is_always_full = self.eat_words(&["full", "backup", "always"]);
@@ -94,7 +96,7 @@ impl Parser<'_> {
             self.expect(K::OPTIONS)?;
             self.job_options(&SCHEDULE_OPTIONS, operands)?;
         }
-        Ok(JobCommand::CreateSchedule { targets, revision_history, is_always_full, if_exists })
+        Ok(JobCommand::CreateSchedule { targets, revision_history, standby, is_always_full, if_exists })
     }
 
     pub(super) fn show_backup(&mut self, operands: &mut Vec<Operand>) -> Result<JobCommand> {

@@ -142,15 +142,19 @@ impl Service {
         Ok(encode(&collection.sums(&check.path, &check.expected.spans(), &span).await.or_job_error()?))
     }
 
+    /// The full backups that restores of this cluster are reading.
+    pub(crate) async fn restored_backups(&self) -> Result<Vec<LayerName>> {
+        let restores = self.node().durable_jobs.details_of(RESTORE).await?;
+        restores.iter().map(|details| Ok(decode::<restoring::Details>(details)?.path.full)).collect()
+    }
+
     async fn expire(&self, collection: &Collection, details: &Details, checked: &PathEnds) -> Result<()> {
         let Some(Scheduled { owner, retention: Some(retention), unchecked }) = &details.schedule else {
             return Ok(());
         };
         // The oldest full backup that stays is one that has been read back.
         let horizon = self.now().await?.sub(*retention).min(checked.full.end);
-        let restores = self.node().durable_jobs.details_of(RESTORE).await?;
-        let in_use = restores.iter().map(|details| Ok(decode::<restoring::Details>(details)?.path.full));
-        let in_use = in_use.collect::<Result<Vec<LayerName>>>()?;
+        let in_use = self.restored_backups().await?;
         if collection.expire(*owner, horizon, unchecked, &in_use).await.or_job_error()? > 0 {
             base::sometimes!("old backups have expired");
         }

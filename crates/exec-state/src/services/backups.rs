@@ -118,6 +118,8 @@ pub struct Schedule {
     pub if_exists: IfExists,
     /// Its backups.
     pub backup: Backup,
+    /// The option `standby`: other clusters may follow its backups.
+    pub is_for_standby: bool,
     /// RECURRING, as written.
     pub recurring: String,
     /// FULL BACKUP.

@@ -22,6 +22,7 @@ pub enum JobCommand {
     CreateSchedule {
         targets: Targets,
         revision_history: bool,
+        standby: bool,
         is_always_full: bool,
         if_exists: IfExists,
     },

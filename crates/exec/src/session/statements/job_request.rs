@@ -145,9 +145,9 @@ impl JobRequest {
                 };
                 started(node.backups()?.restore(self.caller(), restore).await?, *detached)
             }
-            C::CreateSchedule { targets, revision_history, is_always_full, if_exists } => {
+            C::CreateSchedule { targets, revision_history, standby, is_always_full, if_exists } => {
                 let backup = self.backup(targets, *revision_history).await?;
-                let schedule = self.new_schedule(backup, *is_always_full, *if_exists)?;
+                let schedule = self.new_schedule(backup, *standby, *is_always_full, *if_exists)?;
                 let created = node.backups()?.create_schedule(self.caller(), schedule).await?;
                 if created.is_none() {
                     self.note_existing("schedule")?;
@@ -277,7 +277,13 @@ impl JobRequest {
         }
     }
 
-    fn new_schedule(&self, backup: Backup, is_always_full: bool, if_exists: IfExists) -> Result<Schedule> {
+    fn new_schedule(
+        &self,
+        backup: Backup,
+        is_for_standby: bool,
+        is_always_full: bool,
+        if_exists: IfExists,
+    ) -> Result<Schedule> {
         let name = self.name(Argument::Name)?;
         if name.as_deref().is_some_and(|name| name.parse::<i64>().is_ok()) {
             // Drivers send ids as text, so such a name could not be told from an id.
@@ -288,7 +294,16 @@ impl JobRequest {
             false => self.text(Argument::FullBackup).map(FullBackups::Recurring),
         };
         let (recurring, retention) = (self.required(Argument::Recurring)?, self.retention()?);
-        Ok(Schedule { name, if_exists, backup, recurring, full, retention, first_run: self.first_run()? })
+        Ok(Schedule {
+            name,
+            if_exists,
+            backup,
+            is_for_standby,
+            recurring,
+            full,
+            retention,
+            first_run: self.first_run()?,
+        })
     }
 
     fn retention(&self) -> Result<Option<Duration>> {
