@@ -70,6 +70,28 @@ TREES = [
     "SELECT y, count(DISTINCT t) FROM (SELECT extract(month FROM f.day) y, f.tag || d.tag t FROM facts f JOIN dims d USING (k)) s GROUP BY y",
     "SELECT f.id, d.id FROM facts f JOIN dims d USING (k) ORDER BY f.id DESC, d.id LIMIT 9",
 ]
+RIGHT = "facts f RIGHT JOIN dims d ON f.k = d.k AND f.v < d.w"
+JOIN, BOTH = ["Hash Join"], ["Aggregate", "Hash Join"]
+# Joins that return rows of the table after the scan, each with the nodes that run in the scan.
+RIGHT_JOINS = {
+    f"SELECT f.id, d.id, coalesce(f.v, -d.w) FROM {RIGHT}": JOIN,
+    "SELECT f.id, d.id FROM facts f FULL JOIN dims d ON f.k = d.k": JOIN,
+    f"SELECT d.tag, d.w + 1, count(*), count(f.id), avg(f.price), max(f.day) FROM {RIGHT} GROUP BY 1, 2": BOTH,
+    f"SELECT count(*), count(DISTINCT d.w), sum(d.id) FILTER (WHERE f.id IS NULL) FROM {RIGHT}": BOTH,
+    "SELECT d.w, count(*), count(f.id) FROM facts f FULL JOIN dims d ON f.k = d.k GROUP BY 1": BOTH,
+    f"SELECT f.v, count(*) FROM {RIGHT} GROUP BY 1": JOIN,
+    f"SELECT d.w, sum(f.price::float8 / 7), string_agg(f.tag, '') FROM {RIGHT} GROUP BY 1": JOIN,
+    # A row that is dropped above the join has still matched.
+    f"SELECT f.id, d.id FROM {RIGHT} WHERE coalesce(f.v, 0) <> 1": JOIN,
+    f"SELECT f.id, d.id FROM {RIGHT} ORDER BY f.id DESC, d.id LIMIT 30": JOIN,
+    f"SELECT d.id, name FROM {RIGHT} JOIN kinds ON kinds.w = coalesce(f.v, 3) + 0 * d.w": JOIN,
+    "SELECT d.id FROM dims d WHERE EXISTS (SELECT FROM facts f WHERE f.k = d.k AND f.v < d.w)": JOIN,
+    "SELECT count(*), sum(d.id) FROM dims d WHERE NOT EXISTS (SELECT FROM facts f WHERE f.k = d.k)": JOIN,
+    # It would fail for rows behind the first match.
+    "SELECT d.id FROM dims d WHERE EXISTS (SELECT FROM facts f WHERE f.k = d.k AND d.id / (f.id / 1000 - 5) < 99)": [],
+    # The padding is NULL, and not the value of the expression for NULL.
+    "SELECT d.id, f.c FROM (SELECT k, coalesce(v, 0) c FROM facts) f RIGHT JOIN dims d USING (k)": [],
+}
 
 
 def fill(url):
@@ -138,7 +160,7 @@ def test_each_kind_of_join_and_key(c, shape):
 @pytest.mark.parametrize("setting", ["work_mem = '4MB'", "work_mem = '64kB'", "max_parallel_workers_per_gather = 0"])
 def test_trees_of_joins(c, setting):
     c.execute(f"SET {setting}")
-    for sql in TREES:
+    for sql in [*TREES, *RIGHT_JOINS]:
         compare(c, sql)
 
 
@@ -150,6 +172,16 @@ def test_a_star_runs_in_the_scan_and_shows_true_rows(c):
     assert scan["Actual Rows"] + scan["Rows Removed by Join Keys"] == scan_of("facts", plain)["Actual Rows"] == 4800
     assert scan["Actual Rows"] < 300 and scan["Rows Read"] == 6000
     assert [node["Actual Rows"] for node in pushed[:2]] == [node["Actual Rows"] for node in plain[:2]]
+
+
+@pytest.mark.parametrize("sql", RIGHT_JOINS, ids=range(len(RIGHT_JOINS)))
+def test_a_right_join_in_the_scan_gives_the_same_rows_in_the_same_order(c, sql):
+    plain, pushed = both_ways(c, lambda: c.execute(sql).fetchall())
+    assert plain and pushed == plain
+    plain, pushed = both_ways(c, lambda: analyzed(c, sql))
+    assert in_scan(pushed) == RIGHT_JOINS[sql]
+    joined = [[node["Actual Rows"] for node in nodes if node["Node Type"] == "Hash Join"] for nodes in (plain, pushed)]
+    assert joined[0] == joined[1]
 
 
 @pytest.mark.long
@@ -214,6 +246,8 @@ def test_threads_keep_the_order_and_fill_several_pages(database):
         for sql in [
             "SELECT id, n FROM long JOIN short USING (k) WHERE n < 30",
             "SELECT id, n FROM long LEFT JOIN short USING (k)",
+            "SELECT id, n FROM long RIGHT JOIN short ON long.k = short.k * 11",
+            "SELECT n, count(id) FROM long RIGHT JOIN short ON long.k = short.k * 11 GROUP BY n",
             "SELECT n, count(*), sum(id) FROM long JOIN short USING (k) GROUP BY n ORDER BY n",
         ]:
             plain, pushed = both_ways(c, lambda sql=sql: c.execute(sql).fetchall())
@@ -238,7 +272,7 @@ def test_several_ranges_through_a_node_that_leads_nothing(urls):
     fill(urls[1])
     psql(urls[0], "-c", "ALTER TABLE facts SPLIT AT VALUES (1500), (3000), (4500)")
     with connect(urls[1]) as c:
-        for sql in [*TREES, *(shape.format("f.tag = d.tag") for shape in SHAPES)]:
+        for sql in [*TREES, *RIGHT_JOINS, *(shape.format("f.tag = d.tag") for shape in SHAPES)]:
             compare(c, sql)
         nodes = analyzed(c, "SELECT count(*) FROM facts f JOIN dims d USING (k)")
         assert in_scan(nodes) == ["Aggregate", "Hash Join"]

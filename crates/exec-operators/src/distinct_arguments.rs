@@ -34,7 +34,7 @@ impl DistinctArguments {
     /// `None` if no aggregate has DISTINCT, or one does not fit.
     pub fn of(keys: &[Expr], calls: &[AggregateCall]) -> Option<DistinctArguments> {
         let count = calls.iter().filter(|call| call.distinct).count();
-        if count == 0 || count > ARGUMENTS_MAX.get() || !calls.iter().all(fits) {
+        if count == 0 || count > ARGUMENTS_MAX.get() || !calls.iter().all(ignores_order) {
             return None;
         }
         let mut split = DistinctArguments {
@@ -64,7 +64,7 @@ impl DistinctArguments {
 }
 
 /// Whether it ignores NULL, and the order of its rows cannot change its result.
-fn fits(call: &AggregateCall) -> bool {
+pub(super) fn ignores_order(call: &AggregateCall) -> bool {
     use AggregateKind::*;
     let is_indifferent = match call.function.kind {
         CountStar | Count | SumInt | SumInt8 | SumNumeric | AvgInt | AvgNumeric | BoolAnd | BoolOr => true,

@@ -25,6 +25,8 @@ use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build_below, eval_into,
 
 /// With so many rows for each key, a [`BandSearch`] at the gateway is faster than a test of all pairs in a scan.
 const SEARCHED_CHAIN_ROWS: usize = 16;
+/// The same for a right semi or anti join at the gateway, which skips the rows that have matched.
+const SKIPPED_CHAIN_ROWS: usize = 3;
 
 base::threshold! {
     /// The pairs that a hash join tries before it checks for cancellation.
@@ -139,7 +141,7 @@ impl<'p> HashJoin<'p> {
         }
     }
 
-    /// Builds the table of a large join. Returns a pipeline that ends with this join, or else is ready to probe.
+    /// Builds the table of a large join. Returns a pipeline that ends with this join, or else is ready to return rows.
     async fn start(&mut self, cx: &mut Cx<'_>) -> Result<Option<Box<Pipeline>>> {
         if !std::mem::take(&mut self.may_push) || !pipeline::is_enabled(cx) {
             return Ok(None);
@@ -159,12 +161,20 @@ impl<'p> HashJoin<'p> {
             if is_left_large && self.tail.is_none() { self.left.rows.pipeline(cx).await? } else { None };
         if let Some(mut pipeline) = offered {
             let (conditions, right) = ((self.left.keys, self.residual), (self.right.plan, &table.rows));
-            let has_long_chains = table.rows.rows().len() >= SEARCHED_CHAIN_ROWS * table.rows.keys().len();
-            if let Some(kind) = self.probe_kind().filter(|_| self.band.is_none() || !has_long_chains)
+            if let Some(kind) = self.probe_kind(&table.rows)
+                && (!self.keeps_right() || pipeline.takes_right_join(self.kind))
                 && let Some(join) = pipeline.fit_join(kind, conditions, right, cx)?
             {
-                pipeline.add_join(join, table.rows, table.budget);
                 cx.note_in_scan(self.plan);
+                if self.keeps_right() {
+                    pipeline.add_right_join((self.kind, join), table.rows, table.budget)?;
+                } else {
+                    pipeline.add_join(join, table.rows, table.budget);
+                }
+                if self.returns_only_right() {
+                    self.pushed = Some(pipeline.into_rows(u64::MAX, cx));
+                    return Ok(None);
+                }
                 return Ok(Some(pipeline));
             }
             let wanted = cx.state.rows_wanted;
@@ -392,13 +402,21 @@ impl<'p> HashJoin<'p> {
         !matches!(self.kind, JoinKind::Left | JoinKind::Full | JoinKind::Anti | JoinKind::NullAwareAnti)
     }
 
-    /// Its kind as a step of a pipeline, if it can be one.
-    fn probe_kind(&self) -> Option<ProbeKind> {
+    /// Its kind as a step of a pipeline, if it can be one and that pays.
+    fn probe_kind(&self, table: &JoinTable) -> Option<ProbeKind> {
+        let has_chains_of = |rows: usize| table.rows().len() >= rows * table.keys().len();
         match self.kind {
-            JoinKind::Inner => Some(ProbeKind::Inner),
-            JoinKind::Left => Some(ProbeKind::Left),
+            _ if self.band.is_some() && has_chains_of(SEARCHED_CHAIN_ROWS) => None,
+            JoinKind::Inner | JoinKind::Right => Some(ProbeKind::Inner),
+            JoinKind::Left | JoinKind::Full => Some(ProbeKind::Left),
             JoinKind::Semi => Some(ProbeKind::Semi),
             JoinKind::Anti => Some(ProbeKind::Anti),
+            // The gateway skips the rows that have matched already, and a scan tests all pairs.
+            JoinKind::RightSemi | JoinKind::RightAnti => {
+                let needs_skips =
+                    has_chains_of(SKIPPED_CHAIN_ROWS) || self.residual.is_some_and(sql::can_fail);
+                (!needs_skips).then_some(ProbeKind::Inner)
+            }
             _ => None,
         }
     }

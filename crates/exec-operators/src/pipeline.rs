@@ -9,6 +9,7 @@ pub(crate) mod colocated;
 pub(crate) mod colocation;
 mod heavy;
 mod pages;
+mod right_join;
 mod sent_table;
 mod stages;
 
@@ -31,6 +32,7 @@ use sql_eval::program::{FAN_OUT_MAX, Output, Probe, ProbeKind, Ranking, STEPS_MA
 
 use self::pages::Pages;
 pub(super) use self::pages::page_bytes;
+use self::right_join::RightJoin;
 use super::key_filters::{key_column, narrow_spans};
 use super::partitions::Budget;
 use super::{BoxOperator, Cx, node_id, shards};
@@ -113,6 +115,8 @@ pub struct Pipeline {
     carried: Option<Arc<[usize]>>,
     key_filters: Vec<ColumnFilter>,
     steps: Vec<Step>,
+    /// The last of these steps, if the gateway must complete its rows.
+    right_join: Option<RightJoin>,
     /// The output of the last node, over the row of the program.
     columns: Vec<Expr>,
     /// The width of that row.
@@ -200,6 +204,7 @@ impl Pipeline {
             carried: crate::scan::carried(scan),
             key_filters,
             steps: Vec::new(),
+            right_join: None,
             columns: scan.output.iter().map(|ordinal| Expr::Column(*ordinal as u32, ty(*ordinal))).collect(),
             width: layout.width as usize,
             fan_out: 1,
@@ -223,9 +228,13 @@ impl Pipeline {
         self.nodes.push((node_id(plan), self.steps.len()));
     }
 
+    fn takes_step(&self) -> bool {
+        self.steps.len() < STEPS_MAX && self.right_join.is_none()
+    }
+
     /// Returns false if the condition does not fit.
     pub(super) fn add_filter(&mut self, condition: &Expr, cx: &Cx<'_>) -> Result<bool> {
-        let condition = over_row(condition, &self.columns, cx)?.filter(|_| self.steps.len() < STEPS_MAX);
+        let condition = over_row(condition, &self.columns, cx)?.filter(|_| self.takes_step());
         let fits = condition.is_some();
         self.steps.extend(condition.map(Step::Filter));
         Ok(fits)
@@ -254,7 +263,7 @@ impl Pipeline {
     ) -> Result<Option<PushedJoin>> {
         let fan_out = self.fan_out * kind.fan_out(table, residual.is_some());
         if keys.is_empty()
-            || self.steps.len() >= STEPS_MAX
+            || !self.takes_step()
             || fan_out > FAN_OUT_MAX
             || table.bytes() > self.table_bytes_left
         {
@@ -282,17 +291,22 @@ impl Pipeline {
 
     /// Adds the result of [`Pipeline::fit_join`]. The budget has the memory of the table.
     pub(super) fn add_join(&mut self, join: PushedJoin, table: JoinTable, budget: Budget) {
+        self.add_probe(join, Arc::new(table));
+        self.budgets.push(budget);
+    }
+
+    fn add_probe(&mut self, join: PushedJoin, table: Arc<JoinTable>) {
         let PushedJoin { kind, keys, residual, columns, repeats_values } = join;
         self.fan_out *= kind.fan_out(&table, residual.is_some());
-        self.table_bytes_left -= table.bytes();
+        // The table of a right join has got its numbers since it was fitted.
+        self.table_bytes_left = self.table_bytes_left.saturating_sub(table.bytes());
         if !self.is_far {
             let sent_bytes =
                 (NEAR_TABLE_BYTES_MAX.get() - self.table_bytes_left).saturating_mul(self.spans.len());
             self.is_heavy |= repeats_values || sent_bytes > FAR_TABLE_BYTES_MAX.get();
         }
         (self.width, self.columns) = (self.width + table.rows().width(), columns);
-        self.budgets.push(budget);
-        self.steps.push(Step::Probe(Probe { kind, keys, residual, table: Arc::new(table) }));
+        self.steps.push(Step::Probe(Probe { kind, keys, residual, table }));
     }
 
     /// The output for an aggregation of its rows. `None` if that does not fit.
@@ -313,23 +327,31 @@ impl Pipeline {
                 return Ok(None);
             }
         }
-        Ok(Some(Output::Partial { group_by, aggregates }))
+        let fits =
+            self.right_join.as_ref().is_none_or(|join| join.fits_aggregate(&group_by, &aggregates, cx));
+        Ok(fits.then_some(Output::Partial { group_by, aggregates }))
     }
 
     /// The operator of its rows. The caller probably needs only so many.
     pub(super) fn into_rows(mut self, wanted: u64, cx: &Cx<'_>) -> BoxOperator<'static> {
-        let output = Output::Rows(std::mem::take(&mut self.columns));
-        Box::new(Pages::new(self, output, wanted, cx))
+        let columns = std::mem::take(&mut self.columns);
+        match self.right_join.take() {
+            Some(join) => join.rows(self, columns, wanted, cx),
+            None => Box::new(Pages::new(self, Output::Rows(columns), wanted, cx)),
+        }
     }
 
     /// The operator of the rows that can be among the first ones in an order. If the leaseholders cannot compute the
-    /// keys, these are all rows.
+    /// keys, or must report all matches, these are all rows.
     pub(super) fn into_first_rows(
         mut self,
         order: &[SortKey],
         (limit, ranking): (u64, Ranking),
         cx: &Cx<'_>,
     ) -> Result<BoxOperator<'static>> {
+        if self.right_join.is_some() {
+            return Ok(self.into_rows(u64::MAX, cx));
+        }
         let mut keys = Vec::with_capacity(order.len());
         for key in order {
             let Some(expr) = over_row(&key.expr, &self.columns, cx)? else {
@@ -344,7 +366,12 @@ impl Pipeline {
     /// The operator of the partial states, for the result of [`Pipeline::fit_aggregate`].
     pub(super) fn into_states(mut self, output: Output, cx: &Cx<'_>) -> BoxOperator<'static> {
         self.first_rows = None;
-        Box::new(Pages::new(self, output, u64::MAX, cx))
+        match (self.right_join.take(), output) {
+            (Some(join), Output::Partial { group_by, aggregates }) => {
+                join.states(self, group_by, aggregates, cx)
+            }
+            (_, output) => Box::new(Pages::new(self, output, u64::MAX, cx)),
+        }
     }
 }
 

@@ -31,6 +31,7 @@ use datum::{Error, FormatSettings, Result, Type};
 pub use sql_deparse as deparse;
 use sql_eval::Expr;
 use sql_eval::expr::Session;
+pub use sql_optimizer::optimize::can_fail;
 pub use sql_optimizer::{TermSearch, effects, plan};
 use sql_optimizer::{logical, optimize};
 pub use sql_parser as parse;

@@ -78,6 +78,16 @@ impl JoinTable {
         self.longest_chain = self.longest_chain.max(len);
     }
 
+    /// Appends a column that has the number of each row, as a `bigint`.
+    pub fn with_row_numbers(mut self) -> JoinTable {
+        let mut rows = Batch::with_capacity(self.rows.width() + 1, self.rows.len());
+        for number in 0..self.rows.len() {
+            let values = self.rows.row_mut(number).iter_mut().map(std::mem::take);
+            rows.push(values.chain([Datum::Int8(number as i64)]));
+        }
+        JoinTable { bytes: self.bytes + rows.len() * size_of::<Datum>(), rows, ..self }
+    }
+
     #[inline(always)]
     fn find(&self, hash: u64, key: &[Datum]) -> Option<usize> {
         self.index.find(hash, |known| self.keys.row(known) == key)

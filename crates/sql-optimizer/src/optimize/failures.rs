@@ -52,7 +52,7 @@ pub(super) fn aggregate_can_fail(call: &AggregateCall) -> bool {
 }
 
 /// Whether an expression can fail, also by an overflow of integers.
-pub(super) fn can_fail(expr: &Expr) -> bool {
+pub fn can_fail(expr: &Expr) -> bool {
     expr.any(&|part| match part {
         Expr::Call { function, args, ty } => match (function.operator, &args[..]) {
             _ if function.comparison.is_some() => false,

@@ -90,6 +90,7 @@ use sql_parser::stack::with_stack;
 
 pub use self::catalog_estimates::schema_values;
 pub(crate) use self::decisions::Log;
+pub use self::failures::can_fail;
 pub use self::implication::implies;
 pub use self::occurrences::Occurrences;
 pub use self::partition_choice::Choice;
