@@ -38,6 +38,8 @@ const WRITING: u8 = 1;
 const CHECKING: u8 = 2;
 /// A shorter increment is one piece. The leaseholders still find their changes at the same time.
 const SHORT: Duration = Duration::from_secs(60);
+/// The same while indexes are being filled. All nodes write these, so one alone would fall behind.
+const SHORT_BESIDE_LOADS: Duration = Duration::from_secs(3);
 
 /// What is backed up, and where to.
 #[derive(Clone, Serialize, Deserialize)]
@@ -262,9 +264,14 @@ impl Service {
     async fn write_files(&self, job: &Run, collection: &Collection, details: &Details) -> Result<Step> {
         let (layer, selection) = (&details.layer, self.selection(job.id(), details).await?);
         if job.stage() < WRITING {
-            let is_short = layer.start.is_some_and(|start| start.add(SHORT) > layer.end);
+            let is_below = |time: Duration| layer.start.is_some_and(|start| start.add(time) > layer.end);
+            let divided = match (is_below(SHORT_BESIDE_LOADS), is_below(SHORT)) {
+                (true, _) => Vec::new(),
+                (_, true) => selection.unpublished_spans(),
+                _ => selection.spans(),
+            };
             let ranges =
-                match is_short {
+                match divided.is_empty() {
                     true => Vec::new(),
                     false => self.node().ranges.statuses(&Span::all()).await.map_err(|error| {
                         datum::Error::new(sqlstate::CANNOT_CONNECT_NOW, error.to_string())
@@ -272,7 +279,7 @@ impl Service {
                 };
             let percent = 0..if layer.is_full() { 80 } else { 100 };
             let stage = Stage { number: WRITING, activity: "writing files".to_owned(), percent };
-            job.begin_stage(stage, spans::pieces_of_ranges(&ranges, &selection.spans())).await?;
+            job.begin_stage(stage, spans::pieces_of_ranges(&ranges, &divided)).await?;
         }
         let mut manifest = Manifest {
             name: layer.clone(),

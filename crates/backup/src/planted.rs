@@ -5,4 +5,6 @@ base::planted_bugs! {
     NewSpanFromAfter,
     /// Against B5: a backup has only the first shard of each index.
     FirstSpanOnly,
+    /// Against B11: a full backup lacks the indexes that are being filled.
+    FullSkipsUnpublished,
 }

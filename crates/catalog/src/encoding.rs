@@ -17,6 +17,7 @@ mod sections;
 mod table_sections;
 mod triggers;
 mod types;
+mod unpublished;
 mod writer;
 
 use datum::Result;
@@ -24,6 +25,7 @@ use datum::Result;
 use crate::corrupt;
 use crate::descriptor::*;
 use reader::Reader;
+pub use unpublished::{decode_unpublished, encode_unpublished};
 use writer::Writer;
 
 const VERSION: u8 = 1;

@@ -4,6 +4,7 @@
 //!   02 a c <node>                  the challenge of a node that has advisory locks and does not answer
 //!   02 a b                         only deleted: the fence for commits that are dated back (`txn::backdating`)
 //!   02 a d                         the nodes that leave or have left the cluster
+//!   02 a e <id>                    indexes that are being filled, for backups (`backup::Unpublished`)
 //!   02 a f <id>                    the greatest value that a sequence in a database with regions has given as fresh
 //!   02 a g                         the cluster settings
 //!   02 a g p                       the pinned plans
@@ -200,6 +201,18 @@ pub fn next_id() -> Key {
 /// The prefix of the keys of jobs and schedules.
 pub fn jobs() -> Key {
     Key::from(apart(b'j'))
+}
+
+/// The record of indexes that are being filled. The id is one that only their job or load has.
+pub fn unpublished(id: u32) -> Key {
+    let mut key = apart(b'e');
+    put_u32(&mut key, id);
+    Key::from(key)
+}
+
+/// All of these records.
+pub fn all_unpublished() -> Span {
+    Span::prefix(Key::from(apart(b'e')))
 }
 
 /// The record of a private load.

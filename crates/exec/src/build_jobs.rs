@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use ::jobs::{Error, Outcome, PieceRun, Result, Run, Standing, Worker, decode};
 use bytes::Bytes;
-use catalog::{Descriptor, encoding};
+use catalog::backup::Unpublished;
+use catalog::{Descriptor, DescriptorId, encoding};
 use datum::error::sqlstate;
 use exec_builds::{BuildContext, pieces, stages};
 use exec_state::basics::error::corrupt;
@@ -126,12 +127,25 @@ impl BuildWorker {
         }
     }
 
-    /// Gives the targets their zones.
+    /// Gives the targets their zones, and tells backups of them (B11).
     async fn reserve(&self, job: &Run, details: &Details) -> Result<()> {
-        let Some((id, reservation)) = reservation(details)? else { return Ok(()) };
+        let reservation = reservation(details)?;
+        if reservation.is_none() && details.target_ids.is_empty() {
+            return Ok(());
+        }
         let mut tx = self.begin(job).await?;
-        if tx.catalog.get(id).is_none() {
+        if let Some((id, reservation)) = reservation
+            && tx.catalog.get(id).is_none()
+        {
             tx.put_descriptor(id, reservation)?;
+        }
+        if let Some(id) = details.target_ids.first() {
+            let targets = Unpublished {
+                databases: vec![DescriptorId(details.origin.database)],
+                tables: details.tables.iter().copied().map(DescriptorId).collect(),
+                indexes: details.steps.iter().flat_map(|step| &step.targets).cloned().collect(),
+            };
+            tx.announce_unpublished(&self.0, *id, &targets)?;
         }
         self.commit(tx).await
     }
@@ -139,7 +153,7 @@ impl BuildWorker {
     /// Removes the zones of the targets, and hands these to the collector of dropped rows if they are not published (J2).
     async fn release(&self, job: &Run, details: &Details, discards: bool) -> Result<()> {
         let reservation = reservation(details)?;
-        if !discards && reservation.is_none() {
+        if !discards && reservation.is_none() && details.target_ids.is_empty() {
             return Ok(());
         }
         let mut tx = self.begin(job).await?;
@@ -147,6 +161,7 @@ impl BuildWorker {
             let targets = details.steps.iter().flat_map(|step| &step.targets);
             tx.effects.discarded.extend(targets.flat_map(catalog::TableSpans::within));
         }
+        details.target_ids.first().map_or(Ok(()), |id| tx.end_unpublished(*id))?;
         reservation.into_iter().try_for_each(|(id, _)| tx.remove(id))?;
         self.commit(tx).await?;
         self.0.garbage.notify_one();
@@ -176,7 +191,7 @@ fn in_present(error: Error) -> Error {
     }
 }
 
-fn reservation(details: &Details) -> datum::Result<Option<(catalog::DescriptorId, Descriptor)>> {
+fn reservation(details: &Details) -> datum::Result<Option<(DescriptorId, Descriptor)>> {
     match details.reservation.as_deref().map(encoding::decode).transpose()? {
         Some(Descriptor::Reservation(found)) => Ok(Some((found.id, Descriptor::Reservation(found)))),
         Some(_) => Err(corrupt("a schema change has a reservation of another kind")),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::{Key, Span};
 use bytes::Bytes;
 use catalog::backup::PartKind;
-use catalog::{DescriptorId, FIRST_USER_ID, KeyOwner, Place, ShardGroup, keys};
+use catalog::{DescriptorId, FIRST_USER_ID, KeyOwner, Place, ShardGroup, TableSpans, keys};
 use datum::Result;
 use exec_state::basics::error::corrupt;
 use exec_state::transaction::large_object_store::{self, Metadata};
@@ -140,6 +140,13 @@ impl Plan {
     /// All new storages.
     pub fn new_storages(&self) -> std::ops::Range<u32> {
         self.reservation + 1..self.storage_end()
+    }
+
+    /// The hull of each new index.
+    pub(super) fn new_indexes(&self) -> Vec<Span> {
+        let hull = |to: &Span| TableSpans::around(&to.start).map_or_else(|| to.clone(), TableSpans::hull);
+        let hulls: BTreeSet<Span> = self.moves.iter().map(|moved| hull(&moved.to)).collect();
+        hulls.into_iter().collect()
     }
 
     /// For each new storage in shards: its group in the backup, and here.

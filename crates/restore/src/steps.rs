@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Span;
+use catalog::backup::Unpublished;
 use catalog::{Descriptor, FIRST_USER_ID, ObjectName, Reservation, Snapshot, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -149,6 +150,10 @@ async fn prepare_once(
     zones.extend(super::regions::reserved_zones(&restore, &plan));
     let id = plan.reservation();
     tx.put_descriptor(id, Descriptor::Reservation(Arc::new(Reservation { id, zones })))?;
+    let mut databases: Vec<_> = trial.tables().map(|table| table.database).collect();
+    databases.dedup();
+    let storage = Unpublished { databases, tables: Vec::new(), indexes: plan.new_indexes() };
+    tx.announce_unpublished(node, id.0, &storage)?;
     commit(node, tx, within, &plan).await?;
     Ok(plan)
 }
@@ -189,6 +194,7 @@ async fn publish_once(
     warnings.extend(contents::lagging_sequences(&mut tx, &restore, &draft).await?);
     warnings.extend(super::streams::subscriptions(node, &mut tx, &restore).await?);
     contents::write(node, &mut tx, &restore, plan, draft)?;
+    tx.end_unpublished(plan.reservation().0)?;
     commit(node, tx, within, &warnings).await?;
     Ok(warnings)
 }
@@ -204,6 +210,7 @@ async fn abandon_once(node: &Arc<Node>, plan: &Plan, within: Within<'_, ()>) -> 
         tx.effects.discarded.extend(plan.spans_in_shards(|_| true));
         placing::keep_abandoned_places(&mut tx, plan.reservation(), node).await?;
         tx.remove(plan.reservation())?;
+        tx.end_unpublished(plan.reservation().0)?;
     }
     commit(node, tx, within, &()).await
 }

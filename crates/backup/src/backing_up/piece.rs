@@ -130,9 +130,12 @@ impl Service {
                     }
                 }
                 PartKind::IndexEntries => output.totals.index_entries += 1,
-                PartKind::LargeValues | PartKind::LargeObjects | PartKind::System => {}
+                PartKind::LargeValues | PartKind::LargeObjects | PartKind::System | PartKind::Unpublished => {
+                }
             }
-            if let (true, Some(value)) = (details.layer.is_full(), &entry.value) {
+            // An index that is given up may be cleared at any time, so no sum of it could be compared.
+            let has_sum = details.layer.is_full() && selection.parts[part].kind != PartKind::Unpublished;
+            if let (true, Some(value)) = (has_sum, &entry.value) {
                 add_sum(&mut output.sums, sum.take_if(|(of, _)| *of != part));
                 sum.get_or_insert((part, Sum::default())).1.add(&entry.key, value);
             }

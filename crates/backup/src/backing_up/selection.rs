@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use backup_files::{Collection, Entry, Event, Manifest, Sum};
 use base::{Span, Timestamp};
 use bytes::Bytes;
-use catalog::backup::{Contents, Part, PartKind, Scope, snapshot_of};
+use catalog::backup::{Contents, Part, PartKind, Scope, snapshot_of, unpublished_parts};
 use catalog::{Descriptor, DescriptorId, Place, Snapshot, corrupt, encoding, keys};
 use datum::error::sqlstate;
 use jobs::{Error, Result};
@@ -19,7 +19,7 @@ use crate::planted::{self, Bug};
 /// Which keys a layer has. Each node computes the same from the versions of the catalog.
 #[derive(Default)]
 pub struct Selection {
-    /// Sorted: those of each catalog that can be restored from the layer.
+    /// Sorted: those of each catalog that can be restored from the layer, and the indexes that are being filled at its end.
     pub parts: Vec<Part>,
     /// The spans of those whose whole state the layer needs: all for a full backup, else those that have entered.
     pub fresh: Vec<Span>,
@@ -45,12 +45,15 @@ impl Selection {
         let mut has_target = contents.missing.len() < scope.target_count();
         let Some(start) = layer.start else {
             selection.add_parts(&contents, &catalog, &mut parts);
+            if !planted::on(Bug::FullSkipsUnpublished) {
+                add_unpublished(unpublished(service, scope, &contents, layer.end).await?, &mut parts);
+            }
             selection
                 .descriptors
                 .insert(layer.end, contents.descriptors.iter().map(|id| (*id, true)).collect());
             return selection.finish(parts, &BTreeSet::new(), contents, has_target);
         };
-        let at_start: BTreeSet<Span> = contents.parts.iter().map(|part| part.span.clone()).collect();
+        let first_contents = contents.clone();
         let (mut seen, mut events, mut changed) = (contents.descriptors.clone(), Vec::new(), BTreeSet::new());
         let mut commits = commits(service, start, layer.end).await?.into_iter().peekable();
         if details.target.has_history {
@@ -87,6 +90,14 @@ impl Selection {
             admission::yield_point().await;
         }
         selection.add_parts(&contents, &catalog, &mut parts);
+        add_unpublished(unpublished(service, scope, &contents, layer.end).await?, &mut parts);
+        let mut at_start: BTreeSet<Span> =
+            first_contents.parts.iter().map(|part| part.span.clone()).collect();
+        if parts.keys().any(|span| !at_start.contains(span)) {
+            // B11: each layer that ends at the start has these.
+            let filling = unpublished(service, scope, &first_contents, start).await?;
+            at_start.extend(filling.into_iter().map(|part| part.span));
+        }
         selection.events = events::within_limit(
             events.into_iter().filter(|(id, _)| seen.contains(id)).map(|(_, event)| event),
         );
@@ -135,8 +146,33 @@ impl Selection {
         Ok(self)
     }
 
+    /// The spans that bulk work writes to.
+    pub fn unpublished_spans(&self) -> Vec<Span> {
+        let unpublished = self.parts.iter().filter(|part| part.kind == PartKind::Unpublished);
+        unpublished.map(|part| part.span.clone()).collect()
+    }
+
     pub fn spans(&self) -> Vec<Span> {
         self.parts.iter().map(|part| part.span.clone()).collect()
+    }
+}
+
+/// The indexes that are being filled at a moment, for a backup that has these contents then.
+async fn unpublished(
+    service: &Service,
+    scope: &Scope,
+    contents: &Contents,
+    at: Timestamp,
+) -> Result<Vec<Part>> {
+    let mut txn = service.node().coordinator.read_at(at).await?;
+    let records = txn.scan_all(keys::all_unpublished(), ScanOptions::default()).await?;
+    let records = records.into_iter().map(|(_, record)| record);
+    Ok(unpublished_parts(records, |record| record.belongs_to(scope, contents))?)
+}
+
+fn add_unpublished(filling: Vec<Part>, parts: &mut BTreeMap<Span, PartKind>) {
+    for Part { span, kind } in filling {
+        parts.entry(span).or_insert(kind);
     }
 }
 
@@ -196,7 +232,8 @@ impl Service {
             entries.iter().for_each(|entry| sum.add(&entry.key, entry.value.as_deref().unwrap_or_default()));
             manifest.sums.add(&keys::descriptors(), sum);
             // Most columns have no large values, and the job's checkpoint has this list. The pieces add those that do.
-            for part in selection.parts.iter().filter(|part| part.kind != PartKind::LargeValues) {
+            let has_sum = |part: &&Part| !matches!(part.kind, PartKind::LargeValues | PartKind::Unpublished);
+            for part in selection.parts.iter().filter(has_sum) {
                 manifest.sums.add(&part.span, Sum::default());
             }
         }

@@ -10,6 +10,7 @@
 
 mod mentions;
 mod needs;
+mod unpublished;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,6 +25,7 @@ use sql_eval::deparse::quote_name;
 
 pub use mentions::{Mention, Named, edited, mentions};
 pub use needs::Tie;
+pub use unpublished::{Unpublished, unpublished_parts};
 
 use crate::access::Access;
 use crate::descriptor::*;
@@ -82,8 +84,10 @@ pub enum PartKind {
     LargeValues,
     /// The large objects of one database.
     LargeObjects,
-    /// States of sequences, statistics, or the counter of ids.
+    /// States of sequences, statistics, the counter of ids, or the records of [`Unpublished`] indexes.
     System,
+    /// An index that is being filled. The [`Contents`] of a catalog have no such part.
+    Unpublished,
 }
 
 impl Scope {
@@ -192,6 +196,10 @@ impl Scope {
         }
         // Not all of their prefixes: the state of a dropped sequence is cleared, which no increment would show.
         parts.extend(system.into_iter().map(|key| Part { span: Span::point(key), kind: PartKind::System }));
+        if *self == Scope::Cluster {
+            // A standby learns from them which keys it must keep.
+            parts.push(Part { span: keys::all_unpublished(), kind: PartKind::System });
+        }
         parts.sort_by(|a, b| a.span.cmp(&b.span));
         parts.dedup_by(|a, b| a.span == b.span);
         parts

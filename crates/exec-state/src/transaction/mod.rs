@@ -24,6 +24,7 @@ mod statement_order;
 pub mod table_locks;
 pub mod table_usage;
 pub mod temporary;
+mod unpublished;
 
 use std::sync::Arc;
 

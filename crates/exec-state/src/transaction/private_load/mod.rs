@@ -112,7 +112,8 @@ impl PrivateLoad {
             // Its own reservation would change these keys of the catalog.
             return Ok(None);
         }
-        let mut storage = PrivateStorage::reserve(node, id, &tables, zones).await?;
+        let announced = Some(storage::announced(&tables, &tx.catalog));
+        let mut storage = PrivateStorage::reserve(node, id, &tables, zones, announced).await?;
         for table in &tables {
             let zone = tx.catalog.zone(table.old.id, &node.config.zone, 0);
             let loaded = table.load(tx.txn(), storage.next_loader(zone.range_max_bytes / 2)).await;
@@ -183,6 +184,7 @@ impl PrivateLoad {
             if !planted::on(Bug::LoadKeepsRecord) {
                 tx.delete(record)?;
             }
+            tx.end_unpublished(self.storage.id.0)?;
             tx.remove(self.storage.id)?;
             // PV6
             tx.for_commit().forget_pause();
@@ -235,7 +237,7 @@ impl LoadedTable {
 
 /// A very large read set joins its spans, and may then cover keys that the load writes in other transactions.
 fn would_conflict_with_itself(tx: &mut Tx, id: DescriptorId, tables: &[LoadedTable]) -> bool {
-    let record = Span::point(keys::private_load(id));
-    let mut written = tables.iter().flat_map(|table| table.new.spans().iter()).chain([record]);
+    let records = [keys::private_load(id), keys::unpublished(id.0)].map(Span::point);
+    let mut written = tables.iter().flat_map(|table| table.new.spans().iter()).chain(records);
     written.any(|span| tx.txn().has_read_across(&span))
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use base::{Span, Timestamp};
 use bytes::Bytes;
+use catalog::backup::Unpublished;
 use catalog::zone::{self, ZoneConfig};
 use catalog::{Descriptor, DescriptorId, Reservation, ReservedZone, Snapshot, TableSpans, keys};
 use datum::error::sqlstate;
@@ -58,6 +59,7 @@ impl PrivateStorage {
         id: DescriptorId,
         tables: &[LoadedTable],
         zones: Vec<ReservedZone>,
+        announced: Option<Unpublished>,
     ) -> Result<PrivateStorage> {
         let mut hulls = Vec::new();
         for table in tables {
@@ -71,7 +73,8 @@ impl PrivateStorage {
         let storage =
             PrivateStorage { id, node: node.clone(), token: Some(token), loader: None, unpublished };
         let reservation = Arc::new(Reservation { id, zones });
-        node.coordinator.repeat(RETRIES, || store(node.clone(), record.clone(), reservation.clone())).await?;
+        let storing = || store(node.clone(), record.clone(), reservation.clone(), announced.clone());
+        node.coordinator.repeat(RETRIES, storing).await?;
         Ok(storage)
     }
 
@@ -81,7 +84,7 @@ impl PrivateStorage {
         id: DescriptorId,
         zones: Vec<ReservedZone>,
     ) -> Result<PrivateStorage> {
-        PrivateStorage::reserve(node, id, &[], zones).await
+        PrivateStorage::reserve(node, id, &[], zones, None).await
     }
 
     /// For the commit. From now on only the record says whether the storage may be cleared (PV5).
@@ -174,10 +177,31 @@ pub(super) fn zones_of(tables: &[LoadedTable], catalog: &Snapshot) -> Vec<Reserv
     zones
 }
 
-fn store(node: Arc<Node>, record: Bytes, reservation: Arc<Reservation>) -> BoxFuture<'static, Result<()>> {
+/// What backups must know of a load. They have no temporary tables.
+pub(super) fn announced(tables: &[LoadedTable], catalog: &Snapshot) -> Unpublished {
+    let mut record = Unpublished { databases: Vec::new(), tables: Vec::new(), indexes: Vec::new() };
+    for LoadedTable { old, new } in tables {
+        if !catalog.is_temporary(&Descriptor::Table(old.clone())) {
+            record.databases.push(new.database);
+            record.tables.push(new.id);
+            record.indexes.extend(new.stored_indexes().map(|index| new.index_spans(index).hull()));
+        }
+    }
+    record
+}
+
+fn store(
+    node: Arc<Node>,
+    record: Bytes,
+    reservation: Arc<Reservation>,
+    announced: Option<Unpublished>,
+) -> BoxFuture<'static, Result<()>> {
     Box::pin(async move {
         let mut tx = Tx::begin(&node.catalog, &node.memory, None, ReadsAt::Now).await?;
         tx.put(keys::private_load(reservation.id), record)?;
+        if let Some(announced) = &announced {
+            tx.announce_unpublished(&node, reservation.id.0, announced)?;
+        }
         if !reservation.zones.is_empty() {
             tx.put_descriptor(reservation.id, Descriptor::Reservation(reservation))?;
         }
@@ -212,6 +236,7 @@ async fn abandon(node: &Arc<Node>, record: &LoadRecord) -> Result<()> {
     }
     tx.follow_catalog().await?;
     tx.delete(keys::private_load(id))?;
+    tx.end_unpublished(id.0)?;
     tx.remove(id)?;
     // The dropped data take care of blocks that arrive late, and of a crash before the spans are cleared.
     tx.effects.discarded.extend(record.hulls.iter().flat_map(TableSpans::within));
