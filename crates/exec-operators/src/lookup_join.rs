@@ -84,6 +84,15 @@ pub(super) struct Open {
     window: Window,
     /// Set if a scan has found the rows of the current batch.
     matches: Option<Box<Matches>>,
+    counts: LookupCounts,
+}
+
+/// What the lookups in an index have read so far.
+#[derive(Clone, Copy, Default)]
+struct LookupCounts {
+    keys: u64,
+    /// Entries of the index, and rows of the table.
+    rows: u64,
 }
 
 enum Source {
@@ -156,6 +165,7 @@ impl<'p> Lookup<'p> {
             has_more: false,
             window: Window::default(),
             matches: None,
+            counts: LookupCounts::default(),
         })
     }
 }
@@ -262,7 +272,10 @@ impl Open {
             }
             scan.restart(spans, *limit, limit.unwrap_or(0));
         }
+        let read_before = cx.tx.txn().rows_read();
         let rows = Arc::new(scan.next(cx).await?.unwrap_or_default());
+        self.counts.keys += u64::from(is_first);
+        self.counts.rows += cx.tx.txn().rows_read().saturating_sub(read_before);
         self.has_more = !rows.is_empty() && !scan.is_finished();
         if is_first && !self.has_more && self.found_bytes < BATCH_BYTES.get() as u64 {
             self.found_bytes += batch_bytes(&rows);

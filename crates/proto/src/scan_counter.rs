@@ -71,6 +71,14 @@ impl ScanCounter {
     pub fn add_cached_rows(&self, rows: u64) {
         self.0.cached_rows.fetch_add(rows, Ordering::Relaxed);
     }
+
+    /// Adds the counts of an inner scope to the current counter, if there is one.
+    pub fn add_to_current(&self) {
+        if let Some(outer) = ScanCounter::current() {
+            outer.add_dead_entries(self.dead_entries());
+            outer.add_cached_rows(self.cached_rows());
+        }
+    }
 }
 
 /// See [`ScanCounter::scope`].
@@ -128,7 +136,9 @@ mod tests {
                 note(10);
                 assert_eq!(ScanCounter::current_dead_entries(), 0);
             });
-            note(2);
+            let inner = ScanCounter::default();
+            ScanCounter::within(Some(inner.clone()), || note(2));
+            inner.add_to_current();
             ScanCounter::current_dead_entries()
         });
         let mut counted = ScanCounter::scope(Some(counter.clone()), scanning);

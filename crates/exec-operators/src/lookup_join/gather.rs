@@ -48,6 +48,8 @@ pub(super) fn bytes_max(cx: &Cx<'_>) -> u64 {
 pub(super) struct Gathered {
     /// `None` if there is no further round.
     scan: Option<Arc<KeyScan>>,
+    /// The scan that the current round has done without.
+    unused: Option<Arc<KeyScan>>,
     has_scanned: bool,
     batches: VecDeque<Current>,
     /// What has followed these batches.
@@ -60,6 +62,7 @@ impl Gathered {
     pub fn new(scan: Option<KeyScan>, cx: &Cx<'_>) -> Gathered {
         Gathered {
             scan: scan.map(Arc::new),
+            unused: None,
             has_scanned: false,
             batches: VecDeque::new(),
             error: HeldError::default(),
@@ -80,6 +83,9 @@ impl Gathered {
                 return Ok(Some(current));
             }
             open.matches = None;
+            if let Some(unused) = self.unused.take() {
+                unused.note_lookups(open.counts, cx);
+            }
             self.memory.clear();
             self.error.release()?;
             if self.has_ended {
@@ -89,7 +95,11 @@ impl Gathered {
             let keys = self.gather(join, open, scan.key_bytes(), cx).await?;
             open.matches = KeyScan::run(&scan, keys, self.has_scanned, join.plan, cx).await?;
             self.has_scanned = open.matches.is_some();
-            self.scan = self.has_scanned.then_some(scan);
+            if self.has_scanned {
+                self.scan = Some(scan);
+            } else {
+                self.unused = Some(scan);
+            }
         }
     }
 

@@ -15,7 +15,7 @@ use datum::{Datum, Result, RowLayout, Type};
 use exec_state::node::key_scan_costs::Candidate;
 use exec_state::node::pushdown;
 use exec_state::session::counters::ScanTarget;
-use proto::ScanRows;
+use proto::{ScanCounter, ScanRows};
 use sql::plan::{Demand, LookupSizes, Plan};
 use sql_eval::join::{ColumnFilter, KeyCollector, KeyFilter};
 use sql_eval::program::{Joins, Output, Step};
@@ -24,7 +24,7 @@ use txn::{ScanOptions, UnrecordedRead};
 
 use super::gather::bytes_max;
 use super::matches::Matches;
-use super::{Lookup, Open};
+use super::{Lookup, LookupCounts, Open};
 use crate::ahead::reads_plainly;
 use crate::homes::Access;
 use crate::key_filters::narrow_spans;
@@ -35,6 +35,9 @@ const KEY_COST: f64 = 2.0;
 const ROW_COST: f64 = 0.5;
 /// The same for a row of the table, which is also sorted and recorded.
 const FETCHED_ROW_COST: f64 = 2.0;
+/// What a further entry of a key costs its lookup, without and with the row of the table.
+const LOOKED_UP_ENTRY_COST: f64 = 1.0;
+const LOOKED_UP_ROW_COST: f64 = 6.0;
 
 /// The distinct keys of some batches of left rows.
 #[derive(Default)]
@@ -188,23 +191,23 @@ impl KeyScan {
             return Ok(None);
         };
         let Some(read) = cx.tx.txn().begin_unrecorded(&span) else { return Ok(None) };
-        let (candidate, node) = (scan.candidate(&keys, &filters, is_continued), cx.node);
+        let (candidate, node) = (scan.candidate(&keys, &filters, is_continued, cx), cx.node);
         if !node.key_scan_costs.choose(candidate) {
             return Ok(None);
         }
-        let (count, started) = (keys.count() as u64, node.env.clock().monotonic());
+        let count = keys.count() as u64;
         let mut matches = Box::new(Matches::new(scan.clone(), keys, read, cx));
-        let Some(examined) = scan.fill(&mut matches, (read, span), filters, cx).await? else {
+        let counter = ScanCounter::default();
+        let filling = Box::pin(scan.fill(&mut matches, (read, span), filters, cx));
+        let examined = ScanCounter::scope(Some(counter.clone()), filling).await;
+        counter.add_to_current();
+        let Some(examined) = examined? else {
             base::sometimes!("a scan for the keys of a join was dropped");
             node.key_scan_costs.note_dropped(candidate);
             return Ok(None);
         };
         base::sometimes!("a scan has found the rows of many lookups");
-        node.key_scan_costs.note_scan(
-            candidate,
-            examined,
-            node.env.clock().monotonic().saturating_sub(started),
-        );
+        node.key_scan_costs.note_scan(candidate, examined, counter.cached_rows());
         if let Some(profile) = cx.profile_of(node_id(plan)) {
             profile.scanned_keys += count;
         }
@@ -223,19 +226,39 @@ impl KeyScan {
         (0..self.key_width).rev().map(filter).collect()
     }
 
-    fn candidate(&self, keys: &KeySet, filters: &[ColumnFilter], is_continued: bool) -> Candidate {
-        let (key_rows, mut rows) = (f64::from(self.sizes.key_rows), f64::from(self.sizes.table_rows));
+    /// Its [`Candidate::id`].
+    fn id(&self) -> u64 {
+        let mut read = self.pushed.as_ref().map(Expr::columns).unwrap_or_default();
+        read.extend(&self.columns);
+        foldhash::quality::FixedState::with_seed(0).hash_one((&self.index.prefix[..], self.key_width, read))
+    }
+
+    /// Tells later runs what the lookups have read in its place. The estimates take the columns of a key for independent,
+    /// and do not know that the keys of a join mostly exist.
+    pub fn note_lookups(&self, counts: LookupCounts, cx: &Cx<'_>) {
+        if counts.keys > 0 && self.first_rows.is_none() {
+            let entries = counts.rows as f64 / if self.table.is_some() { 2.0 } else { 1.0 };
+            cx.node.key_scan_costs.note_key_rows(self.id(), entries / counts.keys as f64);
+        }
+    }
+
+    fn candidate(&self, keys: &KeySet, filters: &[ColumnFilter], is_continued: bool, cx: &Cx<'_>) -> Candidate {
+        let id = self.id();
+        let estimated = f64::from(self.sizes.key_rows);
+        let key_rows = cx.node.key_scan_costs.key_rows(id).map_or(estimated, |counted| counted.max(estimated));
+        let mut rows = f64::from(self.sizes.table_rows);
         // Only the keys between the least and the greatest one are read.
         if let ([filter], None) = (filters, &self.table)
             && let Some((least, greatest)) = filter.keys.int_range()
         {
             rows = rows.min((greatest.abs_diff(least) as f64 + 1.0) * key_rows);
         }
-        let row_cost = if self.table.is_some() { FETCHED_ROW_COST } else { ROW_COST };
-        let lookups = keys.lookups as f64 * (f64::from(self.sizes.lookup_cost) - KEY_COST);
-        let mut read = self.pushed.as_ref().map(Expr::columns).unwrap_or_default();
-        read.extend(&self.columns);
-        let id = foldhash::quality::FixedState::with_seed(0).hash_one((&self.scanned().prefix[..], read));
+        let (row_cost, looked_up_cost) = match self.table {
+            Some(_) => (FETCHED_ROW_COST, LOOKED_UP_ROW_COST),
+            None => (ROW_COST, LOOKED_UP_ENTRY_COST),
+        };
+        let each = f64::from(self.sizes.lookup_cost) + (key_rows - estimated) * looked_up_cost;
+        let lookups = keys.lookups as f64 * (each - KEY_COST);
         Candidate { id, rows, saved: lookups - keys.count() as f64 * key_rows * row_cost, is_continued }
     }
 

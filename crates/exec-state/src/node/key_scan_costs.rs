@@ -1,17 +1,16 @@
-//! [`KeyScanCosts`]: chooses between many lookups and one scan, by what the last such scan has cost.
+//! [`KeyScanCosts`]: chooses between many lookups and one scan, by what the last ones have read.
 //!
 //! A scan of cached columns is many times faster than one of stored rows, but only scans fill that cache. So a join that
 //! returns again and again, and would gain from cached columns, gets a *warm-up* of a few scans. If these stay slow, its
 //! lookups must cost much more before the next warm-up. A wrong choice costs time, and changes no result.
-
-use std::time::Duration;
+//!
+//! It counts rows and measures no time, so the load of the machine changes no choice.
 
 use base::map::HashMap;
 use parking_lot::Mutex;
 
-/// A scan of stored rows needs about so long for each, and one of cached columns at least this share of that.
-const STORED_ROW_NANOS: f64 = 250.0;
-const CACHED_SHARE: f64 = 0.06;
+/// A cached row costs a scan this share of a stored one.
+const CACHED_SHARE: f64 = 0.04;
 /// A warm-up must promise this factor.
 const GAIN_MIN: f64 = 2.0;
 /// Two scans fill the cache, and the third one shows its speed.
@@ -20,7 +19,7 @@ const WARM_UP_SCANS: u8 = 3;
 const FIRST_PRICE: f64 = 0.25;
 const PRICE_GROWTH: f64 = 16.0;
 const PRICE_MAX: f64 = 1024.0;
-/// A scan that was dropped counts as so many times slower than the last one.
+/// A scan that was dropped counts as so many times the last one.
 const DROP_FACTOR: f64 = 4.0;
 /// The most records of a node. Beyond them, it forgets all.
 const RECORDS_MAX: usize = 4096;
@@ -33,7 +32,7 @@ base::threshold! {
 /// A scan that could replace the lookups of a join.
 #[derive(Clone, Copy)]
 pub struct Candidate {
-    /// A hash of its index and its columns.
+    /// A hash of the index of the lookups, and of what the scan reads.
     pub id: u64,
     /// The rows that it would read.
     pub rows: f64,
@@ -55,6 +54,17 @@ struct Record {
     /// The next warm-up begins when they have cost so many scans.
     price: f64,
     warm_up_scans_left: u8,
+    /// The entries for each key that the last lookups have read.
+    key_rows: Option<f64>,
+}
+
+/// The record of a candidate, which is added if there is none.
+fn record_of(records: &mut HashMap<u64, Record>, id: u64) -> &mut Record {
+    if records.len() >= RECORDS_MAX && !records.contains_key(&id) {
+        records.clear();
+    }
+    let new = Record { share: 1.0, spent: 0.0, price: FIRST_PRICE, warm_up_scans_left: 0, key_rows: None };
+    records.entry(id).or_insert(new)
 }
 
 impl KeyScanCosts {
@@ -67,11 +77,7 @@ impl KeyScanCosts {
         }
         let mut records = self.0.lock();
         let is_new = !records.contains_key(&id);
-        if is_new && records.len() >= RECORDS_MAX {
-            records.clear();
-        }
-        let new = Record { share: 1.0, spent: 0.0, price: FIRST_PRICE, warm_up_scans_left: 0 };
-        let record = records.entry(id).or_insert(new);
+        let record = record_of(&mut records, id);
         if saved >= stored * record.share {
             if record.share < 1.0 {
                 (record.price, record.warm_up_scans_left) = (FIRST_PRICE, 0);
@@ -93,17 +99,27 @@ impl KeyScanCosts {
         true
     }
 
-    /// The scan has read so many rows in this time.
-    pub fn note_scan(&self, candidate: Candidate, examined: u64, took: Duration) {
+    /// The scan has read so many rows, and `cached` of them from the cache of columns.
+    pub fn note_scan(&self, candidate: Candidate, examined: u64, cached: u64) {
         let examined = examined.max(1) as f64;
-        // A busy machine slows the lookups down too, so no scan counts as slower than one of stored rows.
-        let speed = (took.as_nanos() as f64 / examined / STORED_ROW_NANOS).clamp(CACHED_SHARE, 1.0);
-        self.set_share(candidate, |_| speed * (examined / candidate.rows).max(1.0));
+        let each = 1.0 - (cached as f64 / examined).min(1.0) * (1.0 - CACHED_SHARE);
+        self.set_share(candidate, |_| each * (examined / candidate.rows).max(1.0));
     }
 
-    /// The scan was dropped, so the lookups run after all.
+    /// The scan was dropped, so the lookups run after all. A cheap one gets further chances, because a writer may
+    /// have been in its way only once.
     pub fn note_dropped(&self, candidate: Candidate) {
-        self.set_share(candidate, |last| (last.max(1.0) * DROP_FACTOR).min(PRICE_MAX));
+        self.set_share(candidate, |last| (last * DROP_FACTOR).min(PRICE_MAX));
+    }
+
+    /// The lookups have run, and have read so many entries for each key.
+    pub fn note_key_rows(&self, id: u64, rows: f64) {
+        record_of(&mut self.0.lock(), id).key_rows = Some(rows);
+    }
+
+    /// What [`KeyScanCosts::note_key_rows`] was told last.
+    pub fn key_rows(&self, id: u64) -> Option<f64> {
+        self.0.lock().get(&id)?.key_rows
     }
 
     fn set_share(&self, candidate: Candidate, share: impl FnOnce(f64) -> f64) {
@@ -123,14 +139,14 @@ mod tests {
     /// Its lookups cost a fifth of a scan of stored rows.
     const JOIN: Candidate = Candidate { id: 1, rows: 100_000.0, saved: 10_000.0, is_continued: false };
 
-    /// The numbers of the runs that scan, if the nth scan needs so many nanoseconds for a row.
-    fn scanning_runs(join: Candidate, runs: usize, row_nanos: impl Fn(usize) -> u64) -> Vec<usize> {
+    /// The numbers of the runs that scan, if the nth scan finds so many per cent of its rows cached.
+    fn scanning_runs(join: Candidate, runs: usize, cached: impl Fn(usize) -> u64) -> Vec<usize> {
         let costs = KeyScanCosts::default();
         let mut scanning = Vec::new();
         for run in 1..=runs {
             if costs.choose(join) {
                 scanning.push(run);
-                costs.note_scan(join, 100_000, Duration::from_nanos(100_000 * row_nanos(scanning.len())));
+                costs.note_scan(join, 100_000, 1000 * cached(scanning.len()));
             }
         }
         scanning
@@ -138,18 +154,27 @@ mod tests {
 
     #[test]
     fn a_join_goes_on_scanning_once_the_columns_are_cached() {
-        assert_eq!(scanning_runs(JOIN, 7, |scan| if scan < 3 { 300 } else { 20 }), [2, 3, 4, 5, 6, 7]);
+        assert_eq!(scanning_runs(JOIN, 7, |scan| if scan < 3 { 0 } else { 95 }), [2, 3, 4, 5, 6, 7]);
     }
 
     #[test]
     fn warm_ups_become_rare_if_scans_stay_slow() {
-        assert_eq!(scanning_runs(JOIN, 300, |_| 300), [2, 3, 4, 24, 25, 26]);
+        assert_eq!(scanning_runs(JOIN, 300, |_| 0), [2, 3, 4, 24, 25, 26]);
     }
 
     #[test]
     fn many_keys_are_scanned_for_at_once_and_few_never() {
-        assert_eq!(scanning_runs(Candidate { saved: 50_000.0, ..JOIN }, 3, |_| 900), [1, 2, 3]);
-        assert!(scanning_runs(Candidate { saved: 5000.0, ..JOIN }, 300, |_| 1).is_empty());
+        assert_eq!(scanning_runs(Candidate { saved: 50_000.0, ..JOIN }, 3, |_| 0), [1, 2, 3]);
+        assert!(scanning_runs(Candidate { saved: 3000.0, ..JOIN }, 300, |_| 100).is_empty());
+    }
+
+    #[test]
+    fn a_scan_of_cached_columns_survives_one_drop() {
+        let costs = KeyScanCosts::default();
+        assert!(!costs.choose(JOIN));
+        costs.note_scan(JOIN, 100_000, 100_000);
+        costs.note_dropped(JOIN);
+        assert!(costs.choose(JOIN));
     }
 
     #[test]
@@ -159,7 +184,7 @@ mod tests {
         assert!(dropped.choose(join) && grown.choose(join));
         dropped.note_dropped(join);
         dropped.note_dropped(join);
-        grown.note_scan(join, 10_000_000, Duration::from_secs(3));
+        grown.note_scan(join, 10_000_000, 0);
         assert!(!dropped.choose(join) && !grown.choose(join));
     }
 }
