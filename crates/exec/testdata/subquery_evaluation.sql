@@ -15,3 +15,8 @@ SELECT 7 AS c, k, count(*) FROM o GROUP BY GROUPING SETS ((c), (k)) ORDER BY 2;
 SELECT 'x' AS a, 'x' AS b, count(*) FROM o GROUP BY ROLLUP (1) ORDER BY 1;
 SELECT 7 AS a, 7 AS b, count(*) FROM o GROUP BY ROLLUP (b) ORDER BY 2;
 SELECT 7 AS a, 7 AS b, count(*) FROM o GROUP BY ROLLUP (a, b) ORDER BY 1, 2;
+-- A subquery in a derived table runs only where the outer query reads its result.
+SELECT id, CASE WHEN k > 1 THEN b END FROM (SELECT id, k, (SELECT 6 / (k - 1)) AS b FROM o) s ORDER BY id;
+SELECT sum(b) FILTER (WHERE k > 1) FROM (SELECT id, k, (SELECT 6 / (k - 1)) AS b FROM o) s WHERE id < 4;
+SELECT id FROM (SELECT id, k, (SELECT 6 / (k - 1)) AS b FROM o) s WHERE k = 1 OR b > 6 ORDER BY id;
+SELECT id, CASE WHEN id > 1 THEN b END FROM (SELECT id, (SELECT 6 / (k - 1)) AS b FROM o) s;

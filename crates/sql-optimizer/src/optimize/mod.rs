@@ -25,6 +25,7 @@ mod colocation;
 mod cost;
 mod custom;
 mod decisions;
+mod derived_subqueries;
 mod distribution;
 mod early_subqueries;
 mod equalities;

@@ -6,13 +6,14 @@ use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::rewrite::Columns;
-use super::{Planner, filtered, nodes, stays_small};
+use super::{Planner, derived_subqueries, filtered, nodes, stays_small};
 use crate::logical::{ColId, Rel, volatile};
 use crate::plan::JoinKind;
 
-/// Rewrites all joins of a tree.
+/// Rewrites all joins of a tree, and the readers of [derived subqueries](derived_subqueries).
 pub(super) fn projections(planner: &Planner<'_>, rel: &mut Rel) {
     with_stack(|| rel.inputs_mut().into_iter().for_each(|input| projections(planner, input)));
+    derived_subqueries::pull_up(rel);
     let Rel::Join { left, right, kind, on } = rel else { return };
     let (left_is_nullable, right_is_nullable) = match kind {
         JoinKind::Inner => (false, false),
