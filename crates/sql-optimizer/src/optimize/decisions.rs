@@ -66,9 +66,11 @@ pub(super) enum Topic {
     SiblingAggregates,
     /// A LATERAL subquery with aggregates may become a join.
     LateralAggregates,
+    /// A subquery with aggregates becomes a join that is grouped by the outer row.
+    AggregatesByRow,
 }
 
-const TOPICS: usize = Topic::LateralAggregates as usize + 1;
+const TOPICS: usize = Topic::AggregatesByRow as usize + 1;
 
 /// For each topic, where its next decision is searched among those of the pin.
 pub(super) type Positions = [usize; TOPICS];

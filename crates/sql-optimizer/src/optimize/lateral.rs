@@ -116,6 +116,7 @@ pub(super) fn is_unused(inner: &Rel, kind: &ApplyUse, needed: &ColumnSet) -> boo
         && !tree_can_fail(aggregate)
 }
 
-fn is_true(on: Option<&Expr>) -> bool {
+/// Whether the ON of a LATERAL subquery keeps all rows.
+pub(super) fn is_true(on: Option<&Expr>) -> bool {
     on.is_none_or(|on| matches!(on, Expr::Const(Datum::Bool(true), _)))
 }

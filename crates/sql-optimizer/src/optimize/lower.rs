@@ -640,6 +640,12 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 return self.lower_for(&joined, needed, request);
             }
         }
+        if !free.is_empty()
+            && asked.rows.is_none()
+            && let Some(joined) = self.aggregates_by_row((input, inner, kind), needed, rows)?
+        {
+            return Ok(joined);
+        }
         let input = self.lower_for(input, &below, asked)?;
         // After a single row, the inner rows are the result.
         let is_inner_order =

@@ -15,6 +15,7 @@
 //! not wrong. Whatever a rule decides by estimates goes through `decisions`, so that a plan can be pinned.
 
 mod access;
+mod aggregates_by_row;
 mod alternatives;
 mod band_joins;
 mod calls;

@@ -12,7 +12,7 @@ use sql_eval::aggregate::AggregateCall;
 
 use super::cardinality::parts;
 use super::decisions::Topic;
-use super::failures::{can_fail, tree_can_fail};
+use super::failures::{aggregate_can_fail, can_fail};
 use super::join_order::may_be_indexed;
 use super::lower_join::conjunction;
 use super::rescan::LARGE_TABLE_ROWS;
@@ -136,7 +136,9 @@ impl<'r> Sibling<'r> {
         let is_plain = group.is_empty() && sets.len() <= 1 && grouping.is_empty() && !aggs.is_empty();
         // Any other call would keep all of them from becoming a join, or from running in the scan.
         let fits = |(_, call): &(ColId, AggregateCall)| call.has_partial() && !call.exprs().any(may_fail);
-        if !is_plain || !aggs.iter().all(fits) || varies(inner) || tree_can_fail(aggregate) {
+        let can_fail_for_row = aggs.iter().any(|(_, call)| aggregate_can_fail(call))
+            || parts(conds).into_iter().any(|cond| can_fail(cond) && !is_outer_bound(cond, cols));
+        if !is_plain || !aggs.iter().all(fits) || varies(inner) || can_fail_for_row {
             return None;
         }
         if first.is_some_and(|first| first.table.id != table.id || first.cols.len() != cols.len()) {
@@ -168,6 +170,16 @@ impl<'r> Sibling<'r> {
         }
         Some(Sibling { scan, table, cols: shared, finding, others, aggs, result: (out, result) })
     }
+}
+
+/// Whether a condition compares one of these columns with a value of the outer row that can only overflow, as
+/// `at < u.joined + interval '7 days'` does. All siblings would compute that value.
+fn is_outer_bound(cond: &Expr, cols: &[ColId]) -> bool {
+    let Expr::Call { function, args, .. } = cond else { return false };
+    let is_harmless = |side: &Expr| {
+        !can_fail(side) || (side.has_columns() && !expr_cols(side).iter().any(|id| cols.contains(id)))
+    };
+    function.comparison.is_some() && !may_fail(cond) && args.iter().all(is_harmless)
 }
 
 fn contains(conds: &[Expr], cond: &Expr) -> bool {

@@ -70,7 +70,10 @@ fn set_demand(plan: &mut Plan, demand: Demand) {
         K::Limit { input, .. } => set_demand(input, Demand::Unknown),
         K::Sort { input, presorted, .. } => set_demand(input, all_if(*presorted == 0, demand)),
         K::Aggregate { input, presorted, .. } => set_demand(input, all_if(presorted.is_empty(), demand)),
-        K::Window { input, flow, .. } => set_demand(input, all_if(!flow.is_presorted, Demand::Unknown)),
+        K::Window { input, flow, .. } => {
+            let presorted = if flow.run_condition.is_none() { demand } else { Demand::Unknown };
+            set_demand(input, all_if(!flow.is_presorted, presorted));
+        }
         K::NestedLoopJoin { left, right, .. }
         | K::HashJoin { left, right, .. }
         | K::SetOp { left, right, .. } => {
