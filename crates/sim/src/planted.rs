@@ -5,6 +5,10 @@
 const STRIPES: &str = "--faults hand-over --workloads reports \
                        --pin cache.stripe_rows=6,cache.stripe_scan_rows=2,range.short_scan_keys=1";
 
+/// The same for key scans.
+#[cfg(debug_assertions)]
+const KEY_SCANS: &str = "--faults hand-over --workloads key-scans --pin sql.key_scan_lookups_cost=0,sql.key_scan_cost=0";
+
 /// The name of each bug, options that make the simulator find it soon, and a function that activates it.
 #[cfg(debug_assertions)]
 const BUGS: &[(&str, &str, fn())] = &[
@@ -166,6 +170,8 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("write-keeps-stripe", STRIPES, || storage(storage::planted::Bug::WriteKeepsStripe)),
     ("stripe-exceeds-span", STRIPES, || range(range::planted::Bug::StripeExceedsSpan)),
     ("stripe-hides-error", STRIPES, || range(range::planted::Bug::StripeHidesError)),
+    ("key-scan-not-read", KEY_SCANS, || txn(txn::planted::Bug::KeyScanNotRead)),
+    ("key-scan-in-table-order", KEY_SCANS, || exec(exec::planted::Bug::KeyScanInTableOrder)),
     ("value-without-row", "--faults hand-over --workloads documents --pin sql.large_value_bytes=64", || {
         datum(datum::planted::Bug::ValueWithoutRow)
     }),

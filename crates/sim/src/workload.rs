@@ -20,6 +20,7 @@ mod deadlocks;
 mod documents;
 mod export;
 mod history;
+mod key_scans;
 mod levels;
 mod limits;
 mod notify;
@@ -156,6 +157,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("documents", |seed| seed % 73 % 11 == 7, || Box::new(documents::Documents::default())),
     ("pages", |seed| seed % 71 % 4 == 2, || Box::new(pages::Pages::default())),
     ("reports", |seed| seed % 79 % 8 == 4, || Box::new(reports::Reports)),
+    ("key-scans", |seed| seed % 89 % 11 == 10, || Box::new(key_scans::KeyScans)),
     // These give the run regions, so they run only if they are named.
     ("region-residency", |_| false, || Box::new(region_goals::RegionGoals::new(true))),
     ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),
