@@ -12,17 +12,20 @@ from .calls import SET_UP, Calls
 from .changes import Changes
 from .known import reason
 from .reduce import Reduction
-from .tables import set_up
+from .tables import TABLES, set_up
 
 # The share of transactions that run loops, functions and triggers.
 ROUTINES = 0.05
+# With stripes, a transaction runs so often: over stored rows, while it fills the stripes, and over these.
+STRIPE_RUNS = 3
 
 
 class Servers:
     """Holdfast and PostgreSQL, with the same tables."""
 
-    def __init__(self, holdfast: str, postgres: str, seed: int) -> None:
+    def __init__(self, holdfast: str, postgres: str, seed: int, has_stripes: bool = False) -> None:
         self.urls, self.seed = (holdfast, postgres), seed
+        self.has_stripes = has_stripes
         self.connections = [connect(url) for url in self.urls]
         for statement in [*set_up(seed), *SET_UP, *routines.SET_UP]:
             ours, theirs = self.ask(statement)
@@ -40,6 +43,19 @@ class Servers:
     def difference(self, statements: Sequence[object]) -> tuple[int, Answer, Answer] | None:
         """Runs a transaction and rolls it back: the number of the first statement whose answers differ, and both
         answers. None if there is no such statement before the end, or before an error that both report."""
+        if not self.has_stripes:
+            return self.difference_of_one_run(statements)
+        self.empty_stripes(random.Random(str(statements[-1])))
+        return next(filter(None, (self.difference_of_one_run(statements) for _ in range(STRIPE_RUNS))), None)
+
+    def empty_stripes(self, chance: random.Random) -> None:
+        """Writes all rows of each table again, or some, or none. Only Holdfast needs that, because no value changes."""
+        self.reconnect()
+        for table in TABLES:
+            rows = chance.choice(["true", f"id % 7 = {chance.randrange(7)}", "false"])
+            self.connections[0].execute(f"UPDATE {table} SET id = id WHERE {rows}".encode())
+
+    def difference_of_one_run(self, statements: Sequence[object]) -> tuple[int, Answer, Answer] | None:
         self.reconnect()
         self.ask("BEGIN")
         try:

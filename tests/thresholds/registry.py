@@ -11,6 +11,8 @@ SEED = "HOLDFAST_TEST_THRESHOLD_SEED"
 PINS = "HOLDFAST_TEST_THRESHOLDS"
 # The pins that put all tables with a primary key into shards, and run even small joins, windows and groups there.
 IN_SHARDS = "test.forced_shard_count=5,pushdown.colocated_join_rows=0,pushdown.colocated_stage_rows=0"
+# The pins that give even tiny tables stripes and kernels.
+TINY_STRIPES = "cache.stripe_rows=3,cache.stripe_scan_rows=1,range.short_scan_keys=1,pushdown.kernel_batch_rows=1"
 
 
 def draw(seed: int, *pins: str) -> dict[str, str]:

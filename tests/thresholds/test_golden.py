@@ -107,12 +107,11 @@ def test_session_with_nearly_all_values_apart(node_with_tiny_values, name):
 
 @pytest.fixture(scope="module")
 def node_with_tiny_stripes():
-    pins = "cache.stripe_rows=3,cache.stripe_scan_rows=1,range.short_scan_keys=1,pushdown.kernel_batch_rows=1"
-    with harness.cluster(1, secure=True, env=registry.draw(SEED, "*=default", pins)) as nodes:
+    with harness.cluster(1, secure=True, env=registry.draw(SEED, "*=default", registry.TINY_STRIPES)) as nodes:
         yield nodes
 
 
-@pytest.mark.parametrize("name", [name if name == "queries" else pytest.param(name, marks=pytest.mark.long) for name in SMALL])
+@pytest.mark.parametrize("name", [name if name == "queries" else pytest.param(name, marks=pytest.mark.long) for name in sessions.NAMES])
 def test_session_with_stripes_of_three_rows(node_with_tiny_stripes, name):
     """The second scan of a table fills its stripes, and the later ones read them."""
     [node] = node_with_tiny_stripes
