@@ -7,7 +7,8 @@ const STRIPES: &str = "--faults hand-over --workloads reports \
 
 /// The same for key scans.
 #[cfg(debug_assertions)]
-const KEY_SCANS: &str = "--faults hand-over --workloads key-scans --pin sql.key_scan_lookups_cost=0,sql.key_scan_cost=0";
+const KEY_SCANS: &str =
+    "--faults hand-over --workloads key-scans --pin sql.key_scan_lookups_cost=0,sql.key_scan_cost=0";
 
 /// The name of each bug, options that make the simulator find it soon, and a function that activates it.
 #[cfg(debug_assertions)]

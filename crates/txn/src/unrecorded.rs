@@ -15,7 +15,8 @@ use crate::view::Snapshot;
 
 /// A page that has met intents is read again after these pauses. Beside steady writers some commit is nearly always under
 /// way in a large table, but it ends soon, and the first try has pushed all later ones above the snapshot.
-const INTENT_PAUSES: [Duration; 3] = [Duration::from_millis(1), Duration::from_millis(4), Duration::from_millis(16)];
+const INTENT_PAUSES: [Duration; 3] =
+    [Duration::from_millis(1), Duration::from_millis(4), Duration::from_millis(16)];
 
 /// The snapshot of a scan that is not in the read set.
 #[derive(Clone, Copy)]

@@ -242,10 +242,17 @@ impl KeyScan {
         }
     }
 
-    fn candidate(&self, keys: &KeySet, filters: &[ColumnFilter], is_continued: bool, cx: &Cx<'_>) -> Candidate {
+    fn candidate(
+        &self,
+        keys: &KeySet,
+        filters: &[ColumnFilter],
+        is_continued: bool,
+        cx: &Cx<'_>,
+    ) -> Candidate {
         let id = self.id();
         let estimated = f64::from(self.sizes.key_rows);
-        let key_rows = cx.node.key_scan_costs.key_rows(id).map_or(estimated, |counted| counted.max(estimated));
+        let key_rows =
+            cx.node.key_scan_costs.key_rows(id).map_or(estimated, |counted| counted.max(estimated));
         let mut rows = f64::from(self.sizes.table_rows);
         // Only the keys between the least and the greatest one are read.
         if let ([filter], None) = (filters, &self.table)

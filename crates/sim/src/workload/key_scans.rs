@@ -21,8 +21,14 @@ pub struct KeyScans;
 /// The parcels whose `column` is below `end`. The optimiser expects few keys. A join considers a scan only after some
 /// lookups, so the first keys come in a batch of their own.
 fn join(column: &str, end: u64) -> String {
-    let keys = |first: u64, last: u64| format!("SELECT k FROM generate_series({first}, {last}) k WHERE k + 0 = k AND k - 0 = k");
-    format!("SELECT p.id, p.weight FROM ({} UNION ALL {}) o JOIN parcels p ON p.{column} = o.k", keys(0, 2), keys(3, end - 1))
+    let keys = |first: u64, last: u64| {
+        format!("SELECT k FROM generate_series({first}, {last}) k WHERE k + 0 = k AND k - 0 = k")
+    };
+    format!(
+        "SELECT p.id, p.weight FROM ({} UNION ALL {}) o JOIN parcels p ON p.{column} = o.k",
+        keys(0, 2),
+        keys(3, end - 1)
+    )
 }
 
 fn any_join(rng: &Rng) -> String {
@@ -60,7 +66,9 @@ async fn repack(session: &Session) -> Result<(), Failure> {
             let row = &rows[at as usize];
             let (id, weight) = (&row[0], weight_of(row) + change);
             let (shelf, place) = (rng.below(SHELVES), rng.below(100));
-            let sql = format!("UPDATE parcels SET weight = {weight}, shelf = {shelf}, place = {place} WHERE id = {id}");
+            let sql = format!(
+                "UPDATE parcels SET weight = {weight}, shelf = {shelf}, place = {place} WHERE id = {id}"
+            );
             ask(session, &sql, &[]).await?;
         }
         Ok(())
@@ -76,7 +84,9 @@ async fn compare_with_lookups(session: &Session) -> Result<(), Failure> {
         ask(session, "SET LOCAL enable_parallel_hash = off", &[]).await?;
         let looked_up = weigh(session, &sql).await?;
         if scanned != looked_up {
-            return Err(Failure::Wrong(format!("a key scan gives {scanned:?}, and the lookups {looked_up:?}")));
+            return Err(Failure::Wrong(format!(
+                "a key scan gives {scanned:?}, and the lookups {looked_up:?}"
+            )));
         }
         Ok(())
     };

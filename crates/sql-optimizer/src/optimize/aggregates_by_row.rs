@@ -100,7 +100,9 @@ impl<'r> Subquery<'r> {
         // A left join would keep the outer row whose results fail a condition.
         let results = match (kind, exprs) {
             (ApplyUse::Scalar(out), [(_, value)]) if having.is_empty() => vec![(*out, value.clone())],
-            (ApplyUse::Lateral { outer: is_left, on }, _) if is_true(on.as_ref()) && (!*is_left || having.is_empty()) => {
+            (ApplyUse::Lateral { outer: is_left, on }, _)
+                if is_true(on.as_ref()) && (!*is_left || having.is_empty()) =>
+            {
                 exprs.to_vec()
             }
             _ => return None,
@@ -129,7 +131,15 @@ impl<'r> Subquery<'r> {
         let (equations, keys): (Vec<Expr>, Vec<Expr>) = on.iter().filter_map(key_of).unzip();
         // The join computes its keys for all rows, also where another condition is their guard.
         let has_failing_key = on.iter().any(|cond| equation_keys(cond).is_some() && can_fail(cond));
-        (!keys.is_empty() && !has_failing_key).then_some(Subquery { source, on, equations, keys, aggs, having, results })
+        (!keys.is_empty() && !has_failing_key).then_some(Subquery {
+            source,
+            on,
+            equations,
+            keys,
+            aggs,
+            having,
+            results,
+        })
     }
 
     /// Whether the join probably costs less than a run for each row of `input`, which costs `each`.
@@ -147,14 +157,17 @@ impl<'r> Subquery<'r> {
         let joining = lookup.map_or(by_scan, |lookup| by_scan.min(outer.rows * lookup));
         // A long run has kernels, which the pairs may lack.
         let has_few_pairs = pairs <= stored + outer.rows * RUN_MAX;
-        has_few_pairs && distinct * REPEATS_MAX >= outer.rows && joining + outer.rows * OUTER_ROW < outer.rows * each
+        has_few_pairs
+            && distinct * REPEATS_MAX >= outer.rows
+            && joining + outer.rows * OUTER_ROW < outer.rows * each
     }
 
     /// A tree with the needed ones of the columns of `input` and of the results, in the order of `input`.
     fn into_join(self, planner: &mut Planner<'_>, input: &Rel, needed: &ColumnSet) -> Rel {
         let number = planner.new_col("row_number", Type::Int8);
         let function = WindowFunctionKind::Window("row_number");
-        let call = WindowCall { function, args: Vec::new(), filter: None, frame: Frame::default(), ty: Type::Int8 };
+        let call =
+            WindowCall { function, args: Vec::new(), filter: None, frame: Frame::default(), ty: Type::Int8 };
         let numbered = Rel::Window {
             input: Box::new(input.clone()),
             partition: Vec::new(),
@@ -167,14 +180,27 @@ impl<'r> Subquery<'r> {
             call.filter = conjunction(has_match.iter().cloned().chain(call.filter.take()).collect());
         }
         let passed = |wanted: &ColumnSet| -> Vec<(ColId, Expr)> {
-            input.cols().into_iter().filter(|id| wanted.contains(id)).map(|id| (id, planner.col(id))).collect()
+            input
+                .cols()
+                .into_iter()
+                .filter(|id| wanted.contains(id))
+                .map(|id| (id, planner.col(id)))
+                .collect()
         };
         let mut group = vec![(number, planner.col(number))];
-        group.extend(passed(&with_exprs(needed, self.results.iter().map(|(_, expr)| expr).chain(self.having))));
+        group.extend(passed(&with_exprs(
+            needed,
+            self.results.iter().map(|(_, expr)| expr).chain(self.having),
+        )));
         let mut exprs = passed(needed);
         exprs.extend(self.results);
 
-        let pairs = Rel::Join { left: Box::new(numbered), right: Box::new(self.source), kind: JoinKind::Left, on: self.on };
+        let pairs = Rel::Join {
+            left: Box::new(numbered),
+            right: Box::new(self.source),
+            kind: JoinKind::Left,
+            on: self.on,
+        };
         let sets = vec![(0..group.len()).collect()];
         let groups = Rel::Aggregate { input: Box::new(pairs), group, sets, aggs, grouping: Vec::new() };
         let keys = vec![SortKey { expr: planner.col(number), desc: false, nulls_first: false }];

@@ -82,7 +82,8 @@ fn failing_chain(mut rel: &Rel) -> Option<Vec<ColId>> {
 
 /// Whether a node evaluates some parts of its expressions only for some rows.
 fn has_branches(node: &Rel) -> bool {
-    let branches = |part: &Expr| matches!(part, Expr::Case { .. } | Expr::Coalesce(..) | Expr::Or(_) | Expr::And(_));
+    let branches =
+        |part: &Expr| matches!(part, Expr::Case { .. } | Expr::Coalesce(..) | Expr::Or(_) | Expr::And(_));
     matches!(node, Rel::Aggregate { aggs, .. } if aggs.iter().any(|(_, call)| call.filter.is_some()))
         || node.exprs().into_iter().any(|expr| expr.any(&branches))
 }

@@ -85,7 +85,11 @@ impl Lowering<'_, '_> {
     }
 
     /// The cost of one run of a subquery; 0 if no further plan may be tried.
-    pub(super) fn run_cost(&mut self, (input, inner, kind): (&Rel, &Rel, &ApplyUse), needed: &ColumnSet) -> Result<f64> {
+    pub(super) fn run_cost(
+        &mut self,
+        (input, inner, kind): (&Rel, &Rel, &ApplyUse),
+        needed: &ColumnSet,
+    ) -> Result<f64> {
         if !self.may_try(inner) {
             return Ok(0.0);
         }
