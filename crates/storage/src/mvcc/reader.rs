@@ -107,7 +107,7 @@ impl Reader {
         Reader { decided, dead_spans, ..Reader::new(self.snapshot.clone()) }
     }
 
-    /// Another reader of the same snapshot, for many short scans within this span, best in ascending order.
+    /// Another reader of the same snapshot, for many short scans within this span, best in the order of their direction.
     pub fn sharing_cursor(&self, hull: &Span) -> Reader {
         Reader { snapshot: Arc::new(SharingSnapshot::new(self.snapshot.clone(), hull)), ..self.fork() }
     }

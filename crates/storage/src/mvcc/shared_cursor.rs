@@ -2,7 +2,7 @@
 //!
 //! To make a cursor costs more than to read a few rows with it. The shared one has the bounds of all scans together, so
 //! the step that ends a scan may pass many of the engine's marks of deletion. It remembers where that step has landed,
-//! and ascending scans then pass each mark at most once.
+//! so scans that follow each other in their own direction pass each mark at most once.
 
 use std::sync::Arc;
 
@@ -28,8 +28,15 @@ struct SharedCursor {
     cursor: Box<dyn Cursor>,
     /// The [`CursorOptions::since`] that it was opened with.
     since: Option<Timestamp>,
-    /// There is no entry from this key up to the position of the cursor.
-    gap_start: Option<Vec<u8>>,
+    gap: Option<Gap>,
+}
+
+/// Keys without an entry that the cursor has passed in its last move.
+enum Gap {
+    /// From this key up to the position of the cursor.
+    From(Vec<u8>),
+    /// Behind the position of the cursor, and below this key.
+    Until(Vec<u8>),
 }
 
 impl SharingSnapshot {
@@ -84,7 +91,7 @@ impl Pool {
             None => SharedCursor {
                 cursor: self.snapshot.cursor(Space::Mvcc, CursorOptions { since, ..self.bounds.clone() })?,
                 since,
-                gap_start: None,
+                gap: None,
             },
         };
         Ok(slot.insert(shared))
@@ -94,14 +101,27 @@ impl Pool {
 impl SharedCursor {
     /// Whether a seek of this key would end where the cursor is.
     fn is_at(&self, target: &[u8]) -> bool {
-        self.gap_start.as_deref().is_some_and(|start| start <= target)
+        matches!(&self.gap, Some(Gap::From(start)) if start.as_slice() <= target)
             && (!self.cursor.valid() || target <= self.cursor.key())
+    }
+
+    /// The same for a seek of the last entry before this key.
+    fn is_before(&self, target: &[u8]) -> bool {
+        matches!(&self.gap, Some(Gap::Until(end)) if target <= end.as_slice())
+            && (!self.cursor.valid() || self.cursor.key() < target)
+    }
+
+    /// Ends a backward move that began above `lower`. Returns whether the cursor is still at or above it.
+    fn has_stayed_above(&mut self, lower: &[u8]) -> bool {
+        let has_stayed = self.cursor.valid() && self.cursor.key() >= lower;
+        self.gap = (!has_stayed).then(|| Gap::Until(lower.to_vec()));
+        has_stayed
     }
 
     /// Ends a forward move that began below `upper`. Returns whether the cursor is still there.
     fn is_below(&mut self, upper: &[u8]) -> bool {
         let is_below = self.cursor.valid() && self.cursor.key() < upper;
-        self.gap_start = (!is_below).then(|| upper.to_vec());
+        self.gap = (!is_below).then(|| Gap::From(upper.to_vec()));
         is_below
     }
 }
@@ -115,7 +135,7 @@ impl PartCursor {
         if target < self.upper.as_slice() {
             let shared = self.pool.lend(&mut self.shared, self.since)?;
             if !shared.is_at(target) {
-                shared.gap_start = None;
+                shared.gap = None;
                 shared.cursor.seek(target)?;
             }
             self.is_valid = shared.is_below(&self.upper);
@@ -123,12 +143,19 @@ impl PartCursor {
         Ok(self.is_valid)
     }
 
-    fn move_back(&mut self, step: impl FnOnce(&mut dyn Cursor, &[u8]) -> Result<bool>) -> Result<bool> {
+    /// Moves to the last entry before the key, or to the last one of all.
+    fn seek_backward(&mut self, key: Option<&[u8]>) -> Result<bool> {
+        let upper = self.upper.as_slice();
+        let target = key.map_or(upper, |key| key.min(upper));
         self.is_valid = false;
-        let shared = self.pool.lend(&mut self.shared, self.since)?;
-        shared.gap_start = None;
-        self.is_valid =
-            step(&mut *shared.cursor, &self.upper)? && shared.cursor.key() >= self.lower.as_slice();
+        if target > self.lower.as_slice() {
+            let shared = self.pool.lend(&mut self.shared, self.since)?;
+            if !shared.is_before(target) {
+                shared.gap = None;
+                shared.cursor.seek_before(target)?;
+            }
+            self.is_valid = shared.has_stayed_above(&self.lower);
+        }
         Ok(self.is_valid)
     }
 }
@@ -139,7 +166,7 @@ impl Cursor for PartCursor {
     }
 
     fn seek_before(&mut self, key: &[u8]) -> Result<bool> {
-        self.move_back(|cursor, upper| cursor.seek_before(if key < upper { key } else { upper }))
+        self.seek_backward(Some(key))
     }
 
     fn seek_to_first(&mut self) -> Result<bool> {
@@ -147,7 +174,7 @@ impl Cursor for PartCursor {
     }
 
     fn seek_to_last(&mut self) -> Result<bool> {
-        self.move_back(|cursor, upper| cursor.seek_before(upper))
+        self.seek_backward(None)
     }
 
     fn next(&mut self) -> Result<bool> {
@@ -160,7 +187,13 @@ impl Cursor for PartCursor {
     }
 
     fn prev(&mut self) -> Result<bool> {
-        self.move_back(|cursor, _| cursor.prev())
+        if std::mem::take(&mut self.is_valid)
+            && let Some(shared) = &mut self.shared
+        {
+            shared.cursor.prev()?;
+            self.is_valid = shared.has_stayed_above(&self.lower);
+        }
+        Ok(self.is_valid)
     }
 
     fn valid(&self) -> bool {

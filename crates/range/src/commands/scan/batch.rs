@@ -22,8 +22,8 @@ use crate::leaseholder::Core;
 use crate::read::{Extent, ReadSpec, read_at};
 use crate::settings::Settings;
 
-/// The spans of a scan are read in key order within these stretches of their list. So the first ones are answered
-/// if not all are.
+/// The spans of a scan are read in its direction within these stretches of their list. So the first ones are
+/// answered if not all are.
 const STRETCH_ENDS: [usize; 5] = [1, 32, 128, 512, usize::MAX];
 /// The start of a span costs about as much as looking at this many keys.
 const SEEK_KEYS: u64 = 4;
@@ -155,7 +155,7 @@ async fn pages(
     let mut pages = Vec::new();
     for scan in &request.scans {
         let mut shared = source.fork();
-        if let Some(hull) = hull(scan).filter(|_| !scan.reverse) {
+        if let Some(hull) = hull(scan) {
             shared.reader = shared.reader.sharing_cursor(&hull);
         }
         // Groups and joined rows cannot be told apart by span afterwards.
@@ -216,7 +216,7 @@ impl Reading<'_> {
         let (rows_max, page_bytes) = (pass.rows_left, pass.byte_limit.min(self.request.bytes_max));
         let factor = if scan.table.is_some() { ROW_FACTOR } else { 1 };
         let mut outcomes = Vec::with_capacity(spans.len());
-        for position in reading_order(spans) {
+        for position in reading_order(spans, scan.reverse) {
             if position > 0 {
                 if self.budget.is_spent() {
                     break;
@@ -271,11 +271,14 @@ impl Reading<'_> {
 }
 
 /// The positions of the spans, the first one first. See [`STRETCH_ENDS`].
-fn reading_order(spans: &[Span]) -> Vec<usize> {
+fn reading_order(spans: &[Span], reverse: bool) -> Vec<usize> {
     let mut order: Vec<usize> = (0..spans.len()).collect();
     let mut start = 0;
     for end in STRETCH_ENDS.map(|end| end.min(spans.len())) {
         order[start..end].sort_unstable_by_key(|position| &spans[*position].start);
+        if reverse {
+            order[start..end].reverse();
+        }
         start = end;
     }
     order
