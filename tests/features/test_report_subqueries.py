@@ -72,6 +72,18 @@ ANSWERS = {
     "pairs in a range": (6000, 5197, -525098),
 }
 
+BEFORE = "FROM events b WHERE b.who = a.who AND b.at < a.at"
+# Some outer rows have no match or a NULL key, and some come twice.
+OUTER = "(SELECT id, who, at, kind, amount FROM events WHERE id <= 600 UNION ALL SELECT 7, 49, '2025-01-03', 'buy', 1 FROM users WHERE id < 3) a"
+BY_ROW = {
+    "siblings": f"SELECT id, kind, (SELECT count(*) {BEFORE}), (SELECT sum(amount) {BEFORE} AND kind = 'buy') FROM {OUTER}",
+    "computed bound": f"""SELECT id, (SELECT count(*) {BEFORE} + interval '1 day'), (SELECT max(amount) {BEFORE} + interval '1 day')
+        FROM {OUTER}""",
+    "outer values": f"SELECT id, (SELECT count(DISTINCT b.kind) + a.amount + count(coalesce(b.amount, a.id)) {BEFORE}) FROM {OUTER}",
+    "condition": f"SELECT id FROM {OUTER} WHERE amount >= (SELECT coalesce(avg(amount), 0) {BEFORE})",
+    "lateral": f"SELECT id, n, total FROM {OUTER}, LATERAL (SELECT count(*) n, sum(amount) total {BEFORE}) e WHERE n < 3",
+}
+
 
 @pytest.fixture(scope="module")
 def url(node):
@@ -104,6 +116,20 @@ def test_a_report_reads_its_table_once_for_each_side(c, name):
     plan = plan_of(c, sql)
     assert all(part in plan for part in parts) and "SubPlan" not in plan, plan
     assert rows_read(plan) < scans * 6000 + 1000, plan
+
+
+@pytest.mark.parametrize("name", BY_ROW)
+def test_aggregates_with_an_inequality_become_one_join_that_keeps_the_order(c, name):
+    plan = plan_of(c, BY_ROW[name])
+    assert plan.count("WindowAgg") == 1 and "SubPlan" not in plan and rows_read(plan) < 7000, plan
+    joined = c.execute(BY_ROW[name]).fetchall()
+    c.execute("SET enable_hashjoin = off")
+    assert "WindowAgg" not in plan_of(c, BY_ROW[name])
+    assert c.execute(BY_ROW[name]).fetchall() == joined
+
+
+def test_an_aggregate_that_can_fail_runs_for_each_row(c):
+    assert "WindowAgg" not in plan_of(c, f"SELECT (SELECT sum(100 / (b.id - 9999)) {BEFORE}) FROM {OUTER}")
 
 
 def test_a_range_without_a_key_keeps_no_indexed_table_in_memory(c):
