@@ -28,6 +28,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("hybrid-clock", 0),
     ("byte-size", 0),
     ("unicode", 0),
+    ("vector-codes", 0),
     ("golden", 0),
     ("workspace-hack", 0),
     ("base", 1),
