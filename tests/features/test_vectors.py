@@ -47,11 +47,13 @@ def test_binary_formats(database):
             assert receive(name, data).error_field(psycopg.pq.DiagnosticField.SQLSTATE) == code.encode(), (name, data)
 
 
-def test_an_index_says_that_it_stores_nothing(database):
+def test_only_an_exact_index_says_that_it_stores_nothing(database):
     with psycopg.connect(database, autocommit=True) as c:
         notices = []
         c.add_notice_handler(lambda notice: notices.append(notice.message_primary))
         c.execute(SCHEMA)
+        assert notices == []
+        c.execute("CREATE INDEX ON items USING hnsw (v vector_l1_ops)")
         assert notices == ['an index with the method "hnsw" stores nothing: searches are exact, and read all rows']
 
 

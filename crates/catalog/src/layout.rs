@@ -120,7 +120,15 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
         key.push(KeyColumn::plain(width, datum::Type::Bytea));
         width += 1;
     }
-    for (at, part) in descriptor.keys.iter().enumerate().filter(|_| !descriptor.is_inverted()) {
+    let mut value = Vec::new();
+    if descriptor.cells().is_some() {
+        key.push(KeyColumn::plain(crate::cell_ordinal(table), datum::Type::Int4));
+        let ordinal = crate::code_ordinal(table);
+        value.push(ValueColumn { ordinal, id: crate::CODE_ID, ty: datum::Type::Bytea, missing: Datum::Null });
+        width = ordinal + 1;
+    }
+    let stores_keys = key.is_empty();
+    for (at, part) in descriptor.keys.iter().enumerate().filter(|_| stores_keys) {
         let (ordinal, ty) = match &part.what {
             IndexKeyKind::Column(id) => {
                 let ordinal = table.column_ordinal(*id)?;
@@ -142,7 +150,6 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
         keys.sort_by_key(|(_, symbol)| *symbol != "=");
         key = keys.into_iter().map(|(column, _)| column).collect();
     }
-    let mut value = Vec::new();
     let mut unique_prefix = None;
     if primary {
         if let Some(region) = table.region_ordinal().filter(|at| key.iter().all(|k| k.ordinal != *at as u32))

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use base::Key;
+use base::{Key, Span};
 use datum::row::Decoder;
 use datum::{Datum, Result, RowLayout};
 use sql_eval::Expr;
+use vector_codes::{Cell, Codebook};
 
 use crate::{IndexDescriptor, IndexId, IndexState, TableDescriptor, corrupt, layout};
 
@@ -21,7 +22,7 @@ pub struct TableLayout {
     pub key_ordinals: Vec<usize>,
     /// Those of [`TableDescriptor::columns_apart`].
     pub apart: Vec<usize>,
-    /// The other ordered indexes, in the table's order.
+    /// The other indexes with one entry for each row, in the table's order.
     pub secondary: Vec<IndexLayout>,
     /// The inverted indexes.
     pub inverted: Vec<crate::InvertedLayout>,
@@ -37,8 +38,10 @@ pub struct IndexLayout {
     pub layout: Arc<RowLayout>,
     /// Which of the table's columns an entry contains.
     pub covered: Vec<bool>,
-    /// The index expressions, over the table's row.
+    /// The index expressions, over the table's row. A vector index has its key here, also if that is a column.
     pub exprs: Vec<Expr>,
+    /// That of a vector index. The layout then has two more columns: see [`crate::push_cell_and_code`].
+    pub codebook: Option<Arc<Codebook>>,
     /// WHERE, over the table's row.
     pub predicate: Option<Expr>,
     /// The state of the index during a schema change.
@@ -54,6 +57,18 @@ pub struct IndexExprs {
     pub keys: Vec<Expr>,
     /// WHERE.
     pub predicate: Option<Expr>,
+}
+
+impl IndexLayout {
+    /// The entries of a vector index in the cells from `first` to `last`: one span, or one in each region.
+    ///
+    /// # Errors
+    /// None are expected.
+    pub fn cell_spans(&self, first: Cell, last: Cell) -> Result<Vec<Span>> {
+        let prefix =
+            |cell: Cell| self.layout.first_key_prefix(&[Datum::Int4(i32::from(cell))]).map(Key::from);
+        Ok(self.layout.in_each_region(Span { start: prefix(first)?, end: prefix(last)?.prefix_end() }, 1))
+    }
 }
 
 impl TableLayout {
@@ -74,7 +89,7 @@ impl TableLayout {
             if index.is_inverted() {
                 inverted.push(crate::InvertedLayout::new(table, (position, index), bind(index)?)?);
             }
-            if !index.is_ordered() && !index.is_exclusion() {
+            if !index.is_ordered() && !index.is_exclusion() && index.cells().is_none() {
                 continue;
             }
             let mut row_layout = layout::row_layout(table, index.id).ok_or_else(|| {
@@ -84,7 +99,15 @@ impl TableLayout {
             for ordinal in layout::covered_columns(table, index) {
                 covered[ordinal] = true;
             }
-            let bound = bind(index)?;
+            let mut bound = bind(index)?;
+            if index.cells().is_some() {
+                bound
+                    .keys
+                    .extend(layout::key_columns(index).into_iter().filter_map(|id| table.column_expr(id)));
+                if bound.keys.len() != 1 {
+                    return Err(corrupt(format!("index \"{}\" needs one vector", index.name)));
+                }
+            }
             for column in &mut row_layout.key {
                 // Descriptors of older versions may contain the type from before ALTER TABLE … TYPE.
                 let at = (column.ordinal as usize).checked_sub(table.columns.len());
@@ -98,6 +121,7 @@ impl TableLayout {
                 layout: Arc::new(row_layout),
                 covered,
                 exprs: bound.keys,
+                codebook: index.cells().map(|cells| cells.codebook.clone()),
                 predicate: bound.predicate,
                 state: index.state,
                 unique: index.unique,

@@ -13,6 +13,7 @@ use datum::row::Decoder;
 use datum::{Datum, RowLayout};
 use sql_eval::{EvalContext, Expr};
 use txn::{Entries, WantedValues};
+use vector_codes::Codebook;
 
 pub(super) struct Converter {
     decoder: Decoder,
@@ -24,6 +25,8 @@ struct Target {
     /// Over the stored row, followed by the values of `computed`.
     layout: Arc<RowLayout>,
     computed: Vec<Expr>,
+    /// Gives the last computed value its cell and its code, which follow it.
+    codebook: Option<Arc<Codebook>>,
     predicate: Option<Expr>,
     /// The positions in that longer row which must have a value.
     not_null: Vec<usize>,
@@ -37,6 +40,7 @@ impl Converter {
             table.index(*id).map(|index| Target {
                 layout: index.layout.clone(),
                 computed: index.exprs.clone(),
+                codebook: index.codebook.clone(),
                 predicate: index.predicate.clone(),
                 not_null: Vec::new(),
                 xmin: None,
@@ -72,7 +76,8 @@ impl Converter {
         for ordinal in of_key.chain(layout.value.iter_mut().map(|column| &mut column.ordinal)) {
             *ordinal = *positions.get(*ordinal as usize)?;
         }
-        let target = Target { layout: Arc::new(layout), computed, predicate: None, not_null, xmin };
+        let target =
+            Target { layout: Arc::new(layout), computed, codebook: None, predicate: None, not_null, xmin };
         Converter::new(&old.primary, vec![target])
     }
 
@@ -116,6 +121,9 @@ impl Converter {
                 for expr in &target.computed {
                     let value = expr.eval(&row, &eval).ok()?;
                     row.push(value);
+                }
+                if let Some(codebook) = &target.codebook {
+                    catalog::push_cell_and_code(codebook, &mut row).ok()?;
                 }
                 if target.not_null.iter().any(|position| row[*position].is_null()) {
                     return None;

@@ -175,7 +175,9 @@ impl<'a> Partner<'a> {
         let start = self.round(&self.unsettled()).await?.at;
         let mut descriptors = Vec::new();
         for id in self.tx.changed() {
-            descriptors.push((id.0, catalog.get(id).map(encoding::encode).transpose()?.map(Into::into)));
+            let bytes =
+                catalog.get(id).map(|descriptor| super::portable::changed_bytes(descriptor, self.node));
+            descriptors.push((id.0, bytes.transpose()?));
         }
         let zones = zones_of(&draft, catalog);
         let reservation = match zones.is_empty() {

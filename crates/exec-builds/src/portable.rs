@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use catalog::{Descriptor, Snapshot, TableDescriptor, encoding};
+use catalog::{Descriptor, IndexId, Snapshot, TableDescriptor, encoding};
 use datum::Result;
 use datum::volatility::Volatility;
 use datum::wire::Wire as _;
 use exec_state::basics::error::corrupt;
+use exec_state::basics::planted::{self, Bug};
 use exec_state::node::Node;
 use sql_eval::function::Function;
 use sql_eval::{Expr, routine};
@@ -23,10 +24,27 @@ fn session_functions() -> Vec<&'static Function> {
     routines.into_iter().flatten().chain([&sql_eval::domains::CHECK]).collect()
 }
 
-/// A table without its version, which differs in each run of a statement.
-pub fn table_bytes(table: &TableDescriptor) -> Result<Bytes> {
-    let table = TableDescriptor { version: 0, ..table.clone() };
+/// A table without its version, which differs in each run of a statement. Codebooks are large, so it has only those of
+/// the indexes that are `filled`.
+pub fn table_bytes(table: &TableDescriptor, filled: &[IndexId]) -> Result<Bytes> {
+    let mut table = TableDescriptor { version: 0, ..table.clone() };
+    let is_needed = |id: IndexId| filled.contains(&id) && !planted::on(Bug::BuildWithoutCodebook);
+    table.indexes.iter_mut().filter(|it| !is_needed(it.id)).for_each(|it| it.method.forget_training());
     Ok(encoding::encode(&Descriptor::Table(Arc::new(table)))?.into())
+}
+
+/// A descriptor that the transaction of a job has changed. A job writes only the tables of its steps, so this one needs
+/// no codebooks. Without them it is another version, because nodes cache layouts by the version.
+pub(super) fn changed_bytes(descriptor: &Descriptor, node: &Node) -> Result<Bytes> {
+    let bytes = match descriptor {
+        Descriptor::Table(table) if table.codebook_bytes() > 0 => {
+            let mut table = TableDescriptor { version: node.catalog.next_version(), ..(**table).clone() };
+            table.forget_training();
+            encoding::encode(&Descriptor::Table(Arc::new(table)))
+        }
+        _ => encoding::encode(descriptor),
+    };
+    Ok(bytes?.into())
 }
 
 /// A catalog with the table of [`table_bytes`], and that table. It has a new version, and the types of the catalog.

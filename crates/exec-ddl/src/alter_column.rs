@@ -146,6 +146,7 @@ impl Ddl<'_> {
                 sql::retype_index(&mut new.indexes[at].method, &before, &after, &catalog)?;
             }
         }
+        self.retype_cells(&mut new)?;
         let mut columns = Self::same_columns(old);
         // An earlier action of this statement may have dropped columns before it.
         let present = |i: u32| {

@@ -36,15 +36,11 @@ impl Ddl<'_> {
                 format!("cannot create index on partitioned table \"{}\" concurrently", table.name),
             ));
         }
-        if catalog::is_vector_method(&create.index.method.name) {
-            let message = format!(
-                "an index with the method \"{}\" stores nothing: searches are exact, and read all rows",
-                create.index.method.name
-            );
-            self.notice(sqlstate::SUCCESSFUL_COMPLETION, message);
-        }
         let mut next = (*table).clone();
-        let index = self.make_index(&mut next, &create.index, None, false).await?;
+        let mut index = self.make_index(&mut next, &create.index, None, false).await?;
+        if is_vector_method(&index.method.name) {
+            self.choose_cells(&mut index, &table)?;
+        }
         let (id, oid) = (index.id, index.oid);
         next.indexes.push(index);
         let table = self.put_table(next)?;
@@ -57,6 +53,10 @@ impl Ddl<'_> {
 
     /// Gives a new index of the table its entries, or leaves that to a job.
     pub(super) async fn fill_index(&mut self, table: &Arc<TableDescriptor>, index: IndexId) -> Result<()> {
+        let table = &match table.indexes.iter().position(|it| it.id == index && it.cells().is_some()) {
+            Some(at) => exec_operators::dml::boxed(self.train(table, at)).await?,
+            None => table.clone(),
+        };
         if self.defer_index(table, index).await? {
             Ok(())
         } else {
@@ -121,6 +121,9 @@ impl Ddl<'_> {
         )?;
         let id = table.next_index_id;
         table.next_index_id += 1;
+        let mut method = spec.method.clone();
+        // LIKE copies the method of another table's index.
+        method.forget_training();
         Ok(IndexDescriptor {
             id,
             oid: self.next_id().await?,
@@ -129,7 +132,7 @@ impl Ddl<'_> {
             rules: spec.rules,
             keys,
             buckets: spec.buckets,
-            method: spec.method.clone(),
+            method,
             include,
             predicate: spec.predicate.as_ref().map(|predicate| predicate.text.clone()),
             primary: false,

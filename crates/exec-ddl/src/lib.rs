@@ -69,6 +69,8 @@ mod type_drop;
 mod type_users;
 mod types;
 mod validate;
+mod vector_index;
+mod vector_training;
 mod views;
 mod zones;
 

@@ -189,7 +189,7 @@ fn has_volatile_value(new: &TableDescriptor, at: usize, values: &[Option<Expr>])
 }
 
 fn has_entries(index: &IndexDescriptor) -> bool {
-    index.is_ordered() || index.is_inverted() || index.is_exclusion()
+    index.is_ordered() || index.is_inverted() || index.is_exclusion() || index.cells().is_some()
 }
 
 impl Ddl<'_> {
@@ -239,6 +239,11 @@ impl Ddl<'_> {
         own.or_else(|| earlier.find(writes).map(|_| 0))
     }
 
+    /// Whether the rows of a table are the target of a step, so that the transaction cannot read them yet (S7).
+    pub(super) fn has_derived_rows(&self, table: &TableDescriptor) -> bool {
+        self.writer_of(&rows_of(table)).is_some()
+    }
+
     /// `lookups` and `referenced` are what it reads beside the table's rows.
     fn add_step(
         &mut self,
@@ -267,7 +272,11 @@ impl Ddl<'_> {
         if level == stages::LEVELS_MAX {
             return Err(exec_builds::needs_blocking("The statement rewrites the table too many times."));
         }
-        let step = Step { descriptor: table_bytes(table)?, work, source, targets, derived, level: level + 1 };
+        let descriptor = match &work {
+            Work::Indexes(filled) => table_bytes(table, filled)?,
+            _ => table_bytes(table, &[])?,
+        };
+        let step = Step { descriptor, work, source, targets, derived, level: level + 1 };
         if let Some(draft) = &self.tx.effects.online.draft {
             let mut draft = draft.lock();
             draft.steps.push(step);
@@ -402,7 +411,7 @@ impl Ddl<'_> {
         }
         let values =
             values.iter().map(|value| value.as_ref().map(expr_bytes).transpose()).collect::<Result<_>>()?;
-        let work = Work::Rewrite { into: table_bytes(&rows_only(new))?, values };
+        let work = Work::Rewrite { into: table_bytes(&rows_only(new), &[])?, values };
         self.add_step(&rows_only(old), work, targets, (&[], &[]))
     }
 
@@ -437,7 +446,7 @@ impl Ddl<'_> {
             table.indexes.retain(|index| self.writer_of(&whole.index_spans(index.id).hull()).is_none());
         }
         let referenced: Vec<Span> = rows.iter().map(|(_, span)| span.clone()).collect();
-        let tables = members.iter().map(|member| table_bytes(member)).collect::<Result<_>>()?;
+        let tables = members.iter().map(|member| table_bytes(member, &[])).collect::<Result<_>>()?;
         self.add_step(&table, Work::ForeignKey { tables, rows }, Vec::new(), (&lookups, &referenced))?;
         self.tx
             .effects

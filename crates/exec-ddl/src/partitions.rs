@@ -424,8 +424,8 @@ fn without_marks(index: &IndexDescriptor) -> IndexDescriptor {
     let mut index = index.clone();
     index.texts_mut().for_each(|text| *text = datum::semantics::unmarked(text).to_owned());
     index.method.parameters.clear();
-    // The same definition has entries for ranges and networks only since cluster version 6.
-    if index.method.entries == catalog::IndexEntries::None {
+    // The same definition has entries for ranges and networks only since cluster version 6, and for vectors since 9.
+    if index.method.cells.take().is_some() || index.method.entries == catalog::IndexEntries::None {
         index.method.entries = catalog::IndexEntries::Inverted;
     }
     index

@@ -60,6 +60,7 @@ impl Ddl<'_> {
         if new.is_restricted && !old.is_some_and(|old| old.is_restricted) {
             self.move_tables(database, |table| table.locality.is_none()).await?;
             self.forget_sampled_values(database.id)?;
+            boxed(self.forget_centres(database)).await?;
         }
         Ok(())
     }

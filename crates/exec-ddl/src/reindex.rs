@@ -86,6 +86,7 @@ impl Ddl<'_> {
         while let Some(oid) = left.pop() {
             let (table, _) = self.index_with_table(oid)?;
             left.extend(self.catalog().children(&table).filter_map(|child| child.inheritance.part_of(oid)));
+            self.renew_vector_index(&table, oid)?;
             self.rebuild(oid, statement).await?;
         }
         Ok(())

@@ -137,6 +137,7 @@ impl Ddl<'_> {
             column.missing = Datum::Null;
         }
         new.indexes.iter_mut().for_each(|index| index.method.collations.renew());
+        self.settle_codebooks(&mut new);
         let new = self.put_table(new)?;
         self.refresh();
         self.discard_all(old.spans());

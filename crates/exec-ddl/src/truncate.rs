@@ -122,12 +122,13 @@ impl Ddl<'_> {
         // A routine may have deleted the rows itself, and a stream must not show that after the TRUNCATE.
         let is_untouched =
             self.tx.statements == 0 && !rows.iter().any(|span| self.tx.txn().has_writes_in(&span));
-        if is_untouched && !self.tx.has_keys_in(&rows.to_vec()).await? {
+        if is_untouched && old.codebook_bytes() == 0 && !self.tx.has_keys_in(&rows.to_vec()).await? {
             self.tx.add_table_reads(&[(old.id, old.version)]);
             return Ok(());
         }
         let mut new = old.clone();
         new.storage_id = self.next_id().await?.0;
+        new.forget_training();
         self.put_table(new)?;
         self.discard_all(rows);
         Ok(())

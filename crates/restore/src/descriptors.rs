@@ -573,13 +573,14 @@ impl Mapper<'_> {
         let key =
             |IndexKey { what, desc, nulls_first }| IndexKey { what: self.key(what, home), desc, nulls_first };
         let method = {
-            let IndexMethod { name, entries, classes, exclusion, parameters, collations } = method;
+            let IndexMethod { name, entries, classes, exclusion, parameters, cells, collations } = method;
             IndexMethod {
                 name,
                 entries,
                 classes,
                 exclusion,
                 parameters,
+                cells,
                 collations: self.collations(collations),
             }
         };

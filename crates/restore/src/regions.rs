@@ -55,6 +55,10 @@ fn locality_in(
         refusal(format!("Its database had these regions, added in this order: {}.", old.names().join(", ")))
     };
     let Some(live) = live else { return Err(needed()) };
+    if live.is_restricted && !table.is_global() && table.codebook_bytes() > 0 {
+        let why = "A vector index has values from its rows in the catalog, and the database has PLACEMENT RESTRICTED.";
+        return Err(refusal(why.to_owned()));
+    }
     let has = |number: u16| live.named(old.name_of(number)).is_some_and(|region| region.number == number);
     match locality {
         Locality::Region(number) if !has(number) => Err(needed()),

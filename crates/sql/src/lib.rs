@@ -72,6 +72,7 @@ pub use crate::bind::stored::{StoredDefinition, bind_view};
 pub use crate::bind::system_time::{SystemTime, TimeBound};
 pub use crate::bind::table::{
     bind_column_default, bind_default, bind_domain_expr, bind_index, bind_new_table_expr, bind_table_expr,
+    first_key_type,
 };
 pub use crate::bind::trigger::{BUILT_IN_TRIGGERS, bind_generated, bind_when, when_text};
 pub use crate::bind::type_of_text;

@@ -151,7 +151,7 @@ impl IndexDescriptor {
         self.method.collations.get(at).filter(|own| match self.method.entries {
             IndexEntries::Ordered => !own.is_bytewise() && !self.method.class(at).ends_with("_pattern_ops"),
             IndexEntries::Exclusion => !own.is_deterministic(),
-            IndexEntries::Inverted | IndexEntries::None => false,
+            IndexEntries::Inverted | IndexEntries::Cells | IndexEntries::None => false,
         })
     }
 

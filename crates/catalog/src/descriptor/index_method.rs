@@ -21,6 +21,8 @@ pub struct IndexMethod {
     pub collations: super::KeyCollations,
     /// The storage parameters of a [vector index](is_vector_method), with their values.
     pub parameters: Vec<(String, String)>,
+    /// Present exactly with [`IndexEntries::Cells`].
+    pub cells: Option<super::VectorCells>,
 }
 
 /// What an index stores.
@@ -33,6 +35,8 @@ pub enum IndexEntries {
     Inverted,
     /// One entry for each row, in the order that the checks of an exclusion constraint need.
     Exclusion,
+    /// One entry for each row, in the cell of its vector ([`super::VectorCells`]).
+    Cells,
     /// Nothing. Queries do not use the index.
     None,
 }
@@ -133,7 +137,7 @@ pub const INDEX_METHODS: &[(&str, u32)] = &[
     ("ivfflat", 15_187),
 ];
 
-/// Whether an access method belongs to pgvector. Its indexes store nothing, because searches are exact.
+/// Whether an access method belongs to pgvector.
 pub fn is_vector_method(name: &str) -> bool {
     matches!(name, "hnsw" | "ivfflat")
 }

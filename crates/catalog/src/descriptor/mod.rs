@@ -24,6 +24,7 @@ mod table;
 mod triggers;
 mod ttl;
 mod types;
+mod vector_cells;
 mod xmin;
 
 use std::sync::Arc;
@@ -50,6 +51,7 @@ pub use table::*;
 pub use triggers::*;
 pub use ttl::*;
 pub use types::*;
+pub use vector_cells::*;
 pub use xmin::*;
 
 use crate::access::{Access, DefaultPrivileges};

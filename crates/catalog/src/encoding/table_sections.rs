@@ -1,6 +1,9 @@
 //! The sections of a table's descriptor for index methods, inheritance, partitions and materialized views.
 
+use std::sync::Arc;
+
 use datum::{Datum, Result};
+use vector_codes::Codebook;
 
 use super::reader::Reader;
 use super::writer::Writer;
@@ -28,6 +31,7 @@ impl Writer {
                 IndexEntries::Inverted => 1,
                 IndexEntries::None => 2,
                 IndexEntries::Exclusion => 3,
+                IndexEntries::Cells => 4,
             });
             self.list(&index.method.classes, |w, class| w.text(class));
             if is_vector_method(&index.method.name) {
@@ -35,6 +39,11 @@ impl Writer {
                     w.text(name);
                     w.text(value);
                 });
+            }
+            if let Some(cells) = index.cells() {
+                self.bytes(&cells.codebook.encode());
+                self.uint(cells.trained_rows);
+                self.uint(u64::from(cells.budget));
             }
             if index.is_exclusion() {
                 self.byte(EXCLUSION);
@@ -141,27 +150,14 @@ impl Reader<'_> {
             }
             INDEX_METHOD => {
                 let id = self.small()?;
-                let name = self.text()?;
-                let has_parameters = is_vector_method(&name);
-                let index = table.indexes.iter_mut().find(|index| index.id == id);
-                index.ok_or_else(|| corrupt("descriptor has the method of an unknown index"))?.method =
-                    IndexMethod {
-                        exclusion: Vec::new(),
-                        collations: KeyCollations::default(),
-                        name,
-                        entries: self.choice(&[
-                            IndexEntries::Ordered,
-                            IndexEntries::Inverted,
-                            IndexEntries::None,
-                            IndexEntries::Exclusion,
-                        ])?,
-                        classes: self.list(|r| r.text())?,
-                        parameters: if has_parameters {
-                            self.list(|r| Ok((r.text()?, r.text()?)))?
-                        } else {
-                            Vec::new()
-                        },
-                    };
+                let found = table.indexes.iter_mut().enumerate().find(|(_, index)| index.id == id);
+                let (at, index) =
+                    found.ok_or_else(|| corrupt("descriptor has the method of an unknown index"))?;
+                index.method = self.index_method()?;
+                let is_plain = at > 0 && !index.unique && index.include.is_empty() && index.buckets.is_none();
+                if index.cells().is_some() && !is_plain {
+                    return Err(corrupt("descriptor has an invalid vector index"));
+                }
             }
             INHERITANCE => {
                 family.parents = self.list(|r| r.id())?;
@@ -190,6 +186,27 @@ impl Reader<'_> {
             }
         }
         Ok(())
+    }
+
+    fn index_method(&mut self) -> Result<IndexMethod> {
+        let name = self.text()?;
+        let entries = self.choice(&[
+            IndexEntries::Ordered,
+            IndexEntries::Inverted,
+            IndexEntries::None,
+            IndexEntries::Exclusion,
+            IndexEntries::Cells,
+        ])?;
+        let classes = self.list(|r| r.text())?;
+        let parameters = if is_vector_method(&name) { self.pairs()? } else { Vec::new() };
+        let cells = if entries == IndexEntries::Cells { Some(self.vector_cells()?) } else { None };
+        Ok(IndexMethod { name, entries, classes, parameters, cells, ..IndexMethod::default() })
+    }
+
+    fn vector_cells(&mut self) -> Result<VectorCells> {
+        let codebook = Codebook::decode(self.bytes()?);
+        let codebook = Arc::new(codebook.ok_or_else(|| corrupt("descriptor has an invalid codebook"))?);
+        Ok(VectorCells { codebook, trained_rows: self.uint()?, budget: self.small()? })
     }
 
     fn choice<T: Copy>(&mut self, all: &[T]) -> Result<T> {

@@ -11,6 +11,7 @@ use catalog::{IndexLayout, IndexState, KeyedChange, TableDescriptor, TableLayout
 use datum::regions::are_twins;
 use datum::{Datum, Result};
 use exec_state::basics::key_columns::is_key_index;
+use exec_state::basics::planted::{self, Bug};
 use exec_state::session::counters::RowChange;
 use exec_state::transaction::RowWrite;
 use exec_state::transaction::kv::Move;
@@ -271,6 +272,9 @@ impl RowWriter {
         } else {
             let mut all = row.to_vec();
             all.extend(Self::expression_values(index, row, eval)?);
+            if let Some(codebook) = &index.codebook {
+                catalog::push_cell_and_code(codebook, &mut all)?;
+            }
             wide = all;
             &wide[..]
         };
@@ -496,7 +500,9 @@ impl RowWriter {
                     puts.push((new_key, value));
                 }
                 for (at, index) in self.layout.secondary.iter().enumerate() {
-                    if large_values::skips_index(&self.layout, index.position, old, Some(*new))? {
+                    if large_values::skips_index(&self.layout, index.position, old, Some(*new))?
+                        || (index.codebook.is_some() && self.keeps_code(index, old, new))
+                    {
                         continue;
                     }
                     let before = cx.waiting(|cx| Self::entry(index, old, &cx.eval())).await?;
@@ -569,6 +575,14 @@ impl RowWriter {
             super::boxed(unique::written(&self.layout, rows, false, cx)).await?;
         }
         Ok(())
+    }
+
+    /// Whether an update leaves all that the entry of a vector index depends on. That saves computing it twice.
+    fn keeps_code(&self, index: &IndexLayout, old: &[Datum], new: &[Datum]) -> bool {
+        let stays = |at: &usize| super::foreign_keys::are_identical(&old[*at..=*at], &new[*at..=*at]);
+        let inputs = self.layout.index_inputs(&self.layout.table.indexes[index.position]);
+        self.layout.key_ordinals.iter().all(stays)
+            && (inputs.iter().all(stays) || planted::on(Bug::UpdateKeepsOldCell))
     }
 
     /// Checks the new unique keys of updated rows. Each comes with the positions of its row and of its index.

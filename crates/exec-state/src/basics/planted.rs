@@ -117,6 +117,10 @@ base::planted_bugs! {
     StorageForgetsCommits,
     /// Against PC3: the plan of a text with `'now'` serves the next statement with that text.
     PlanKeepsMoment,
+    /// Against VX1: a job fills a vector index without the codebook that its descriptor gets.
+    BuildWithoutCodebook,
+    /// Against VX3: an update that keeps the primary key leaves the entry of a vector index as it is.
+    UpdateKeepsOldCell,
     /// Against SQ1: the sequence server gives out values beyond the stored bound.
     ServeBeyondBound,
     /// Against SQ2: a sequence server goes on serving from memory after it was replaced.

@@ -100,5 +100,7 @@ fn estimated_bytes(table: &Arc<TableDescriptor>) -> u64 {
     let texts = encoding::encode(&Descriptor::Table(table.clone())).map_or(0, |encoded| encoded.len());
     let columns = table.columns.len() * (size_of::<ColumnDescriptor>() + 2 * STORED_COLUMN_BYTES);
     let indexes = table.indexes.len() * (INDEX_BYTES + table.columns.len());
-    (size_of::<TableDescriptor>() + 2 * texts + columns + indexes) as u64
+    // The layout shares the codebooks of its descriptor.
+    let bound = texts.saturating_sub(table.codebook_bytes());
+    (size_of::<TableDescriptor>() + texts + bound + columns + indexes) as u64
 }

@@ -102,6 +102,26 @@ pub fn bind_column_default(column: &ColumnDescriptor, catalog: &dyn CatalogView)
     })
 }
 
+/// The type of the first key of an index, with the modifier that a descriptor does not store for an expression.
+///
+/// # Errors
+/// Those of binding.
+pub fn first_key_type(
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    catalog: &dyn CatalogView,
+) -> Result<ColumnType> {
+    let ty = match index.keys.first().map(|key| &key.what) {
+        Some(IndexKeyKind::Column(id)) => table.column_ordinal(*id).map(|at| table.columns[at].ty),
+        Some(IndexKeyKind::Expression(text, _)) => Some(alone(catalog, |b| {
+            let bound = b.stored(text, table)?;
+            Ok(b.column_type(&bound))
+        })?),
+        None => None,
+    };
+    ty.ok_or_else(|| catalog::corrupt(format!("index \"{}\" lacks a key", index.name)))
+}
+
 /// Binds the expressions of an index.
 ///
 /// # Errors

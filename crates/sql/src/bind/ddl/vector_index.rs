@@ -1,5 +1,5 @@
-//! The storage parameters of `USING hnsw` and `USING ivfflat`. These indexes store nothing, so the parameters are only
-//! checked and kept for dumps. So is the option `siglen` of the operator classes of ltree.
+//! The storage parameters of `USING hnsw` and `USING ivfflat`. Those of pgvector are only checked, and kept for dumps.
+//! So is the option `siglen` of the operator classes of ltree.
 
 use std::ops::RangeInclusive;
 
@@ -15,15 +15,21 @@ const PARAMETERS: [(&str, &str, RangeInclusive<i64>); 5] = [
     ("gist__ltree_ops", "siglen", 1..=2024),
 ];
 
-/// The parameters of this method or operator class, with their values as plain numbers.
+/// The parameters of this method or operator class, with their values as plain numbers or Booleans.
 pub(super) fn parameters(method: &str, written: &[(String, String)]) -> Result<Vec<(String, String)>> {
     let mut checked: Vec<(String, String)> = Vec::new();
     for (name, value) in written {
-        let known = PARAMETERS.into_iter().find(|known| known.0 == method && known.1 == name.as_str());
-        let (_, _, allowed) = known.ok_or_else(|| invalid(format!("unrecognized parameter \"{name}\"")))?;
         if checked.iter().any(|(earlier, _)| earlier == name) {
             return Err(invalid(format!("parameter \"{name}\" specified more than once")));
         }
+        if name == catalog::EXACT && catalog::is_vector_method(method) {
+            let is_exact = catalog::option_flag(value)
+                .ok_or_else(|| invalid(format!("invalid value for boolean option \"{name}\": {value}")))?;
+            checked.push((name.clone(), is_exact.to_string()));
+            continue;
+        }
+        let known = PARAMETERS.into_iter().find(|known| known.0 == method && known.1 == name.as_str());
+        let (_, _, allowed) = known.ok_or_else(|| invalid(format!("unrecognized parameter \"{name}\"")))?;
         let number: i64 = value
             .trim()
             .parse()
