@@ -10,6 +10,7 @@
 //!   02 a g p                       the pinned plans
 //!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
+//!   02 a i l, 02 a i p, 02 a i s   what a standby is loading; the last promotion; the state of a standby
 //!   02 a j …                       jobs and schedules (`jobs::keys`)
 //!   02 a k <id>                    the private storage of a load that is not published yet
 //!   02 a l <database> <lock>       an advisory lock: the processes that hold it
@@ -196,6 +197,22 @@ pub fn handle_secret() -> Key {
 /// The next free id.
 pub fn next_id() -> Key {
     Key::from(apart(b'i'))
+}
+
+/// The state of a standby. A primary lacks the key. It lies beside the counter of ids and near the sequences, whose
+/// transactions read it (SB3).
+pub fn standby() -> Key {
+    Key::from([&apart(b'i'), b"s".as_slice()].concat())
+}
+
+/// The layers that a standby has begun to load as blocks.
+pub fn standby_load() -> Key {
+    Key::from([&apart(b'i'), b"l".as_slice()].concat())
+}
+
+/// The last promotion of the cluster.
+pub fn promotion() -> Key {
+    Key::from([&apart(b'i'), b"p".as_slice()].concat())
 }
 
 /// The prefix of the keys of jobs and schedules.

@@ -66,6 +66,8 @@ pub struct Snapshot {
     default_privileges: OrdSet<DescriptorId>,
     settings: OrdSet<DescriptorId>,
     reservations: OrdSet<DescriptorId>,
+    /// One of them is [`STANDBY`].
+    is_standby: bool,
     /// Tables and views with the option `audit_log`.
     audited: OrdSet<DescriptorId>,
     /// Built-in functions with privileges for all databases, and databases with their own privileges on built-in objects.
@@ -156,6 +158,7 @@ impl Snapshot {
             }
             Descriptor::Reservation(_) => {
                 self.reservations.insert(id);
+                self.is_standby |= id == STANDBY;
             }
             Descriptor::Access(of, access) => {
                 if crate::access::Object::function_oid(*of).is_some() || !access.built_ins.is_empty() {
@@ -253,6 +256,7 @@ impl Snapshot {
             }
             Descriptor::Reservation(_) => {
                 self.reservations.remove(&id);
+                self.is_standby &= id != STANDBY;
             }
             Descriptor::Access(of, _) => {
                 self.granted_built_ins.remove(of);
@@ -442,6 +446,12 @@ impl Snapshot {
     /// The storage of the large objects of a database.
     pub fn large_object_storage(&self, database: DescriptorId) -> u32 {
         self.database_by_id(database).map_or(database.0, |database| database.large_objects)
+    }
+
+    /// Whether the cluster takes no writes, because it follows another one or has been demoted.
+    #[inline]
+    pub fn is_standby(&self) -> bool {
+        self.is_standby
     }
 
     /// The storage that restores are filling.

@@ -20,7 +20,10 @@ impl Ddl<'_> {
     }
 
     fn own_large_objects(&mut self) -> Store<'_> {
-        self.large_objects(self.database())
+        let database = self.database();
+        // The transaction may change no descriptor, and must not commit after a demotion (SB3).
+        self.tx.add_table_reads(&[(database, 0)]);
+        self.large_objects(database)
     }
 
     pub(super) async fn has_large_objects(&mut self, database: DescriptorId) -> Result<bool> {

@@ -57,7 +57,7 @@ pub use exec_state::node::login::Credentials;
 pub use exec_state::node::status::QUERY_BYTES_MAX;
 pub use exec_state::node::{
     Gateways, Gathered, Node, NodeConfig, NodeParts, blocking, jobs, may_be_at, plan_pins, process_id,
-    running_ids, sequence, statement_stats, telemetry, totals,
+    running_ids, sequence, standby, statement_stats, telemetry, totals,
 };
 pub use exec_state::observation::copy_progress::{CopyCounts, CopyProgress, CopyStatus};
 pub use exec_state::observation::{
@@ -68,7 +68,7 @@ pub use exec_state::services::{
 };
 pub use exec_state::session::cancel::{self, CancelHandle};
 pub use exec_state::session::limits::LimitUsage;
-pub use exec_state::session::{SessionShared, id_registry, notify, settings};
+pub use exec_state::session::{SessionShared, id_registry, notify, read_only, settings};
 pub use session::{OwnerSession, ReplicaSession, ReplicaTable, Session};
 pub use system_views::IndexBuild;
 

@@ -45,7 +45,8 @@ pub fn leftovers(node: &Node) -> BoxFuture<'_, Result<Vec<String>>> {
             }
         }
         let stray = rows.iter().find(|(key, _)| !known.iter().any(|span| span.contains(key.as_bytes())));
-        let reservations = snapshot.reservations().map(|it| format!("the reservation {}", it.id.0));
+        let reservations = snapshot.reservations().filter(|it| it.id != catalog::STANDBY);
+        let reservations = reservations.map(|it| format!("the reservation {}", it.id.0));
         Ok(reservations.chain(stray.map(|(key, _)| format!("the key {key}"))).collect())
     })
 }

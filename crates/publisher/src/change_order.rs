@@ -71,6 +71,9 @@ impl Service {
         if catalog.version == 0 {
             catalog = self.node.newest_catalog().await?;
         }
+        if catalog.is_standby() {
+            return Ok(());
+        }
         let orders: Vec<_> = catalog.databases().map(|it| (it.id, it.change_order)).collect();
         for (database, mut from) in orders {
             let has_slots = slots.iter().any(|slot| slot.needs_order(database));

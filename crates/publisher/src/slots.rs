@@ -34,6 +34,10 @@ pub(crate) async fn create(
         let message = "cannot create logical replication slot in transaction that has performed writes";
         return Err(Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, message));
     }
+    // A standby writes no notes on the order of changes, or on loads.
+    if service.node.is_standby() {
+        return Err(exec::read_only::refused_on_standby());
+    }
     let database = caller.session.database;
     loop {
         let order = Box::pin(service.switch_order_on(&caller.session)).await?;

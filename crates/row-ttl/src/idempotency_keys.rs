@@ -75,6 +75,7 @@ impl KeyEntries {
         let jobs = &service.node.durable_jobs;
         let deleting = jobs.transact(&context, |txn, (entries, found, cutoff, saver, checkpoint)| {
             Box::pin(async move {
+                exec::standby::require_primary(txn).await?;
                 entries.delete_in(txn, found, *cutoff).await?;
                 saver.save_in(txn, checkpoint.clone()).await
             })

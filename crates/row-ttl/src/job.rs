@@ -91,6 +91,11 @@ impl Worker for TtlWorker {
 
 async fn run(service: &Service, job: &Run) -> jobs::Result<Outcome> {
     let Details { table, cutoff } = decode(job.details())?;
+    if service.node.is_standby() {
+        // The deletions of the primary arrive with its other changes.
+        let summary = Summary { deleted: 0, is_complete: false };
+        return Ok(Outcome { result: encode(&summary), warnings: Vec::new() });
+    }
     let until = exec::to_postgres(cutoff.wall);
     let mut progress: Progress = match job.checkpoint() {
         Some(bytes) => decode(bytes)?,

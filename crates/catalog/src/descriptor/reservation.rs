@@ -3,6 +3,9 @@
 use super::{DescriptorId, IndexId, ShardGroup};
 use crate::zone::ZoneConfig;
 
+/// The id of the reservation that makes a cluster a standby: a restore that has not ended.
+pub const STANDBY: DescriptorId = DescriptorId(8);
+
 /// Storage that a restore fills. It exists from the beginning of the restore until its publication or its end, so
 /// exactly one of the two happens.
 #[derive(Clone, Debug, PartialEq)]

@@ -129,4 +129,8 @@ base::planted_bugs! {
     SetvalPassesServer,
     /// Against SQ5: ordered calls get their values from blocks of their gateway.
     GatewayKeepsSpare,
+    /// Against SB3: a transaction that has written before a demotion can commit after it.
+    WriterPassesDemotion,
+    /// Against SB9: nodes keep their blocks of sequence values through changes of role.
+    BlockOutlastsRole,
 }

@@ -195,6 +195,9 @@ impl Node {
         for (name, value) in &self.config.shown_settings {
             settings.show(name, value);
         }
+        if catalog.is_standby() {
+            settings.show(crate::session::read_only::IN_HOT_STANDBY, "on");
+        }
         if let Some(definition) = database.collation.map(|own| own.rules().definition()) {
             settings.force("lc_collate", definition.libc_locales().0);
             settings.force("lc_ctype", definition.libc_locales().1);

@@ -34,6 +34,7 @@ pub mod running_ids;
 pub mod sequence;
 mod services;
 mod signal;
+pub mod standby;
 pub mod statement_intervals;
 pub mod statement_stats;
 pub mod status;

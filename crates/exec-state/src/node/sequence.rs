@@ -38,8 +38,8 @@ pub use self::record::{Block, Definition, SequenceState, decode, encode};
 pub(crate) use self::setval::set_everywhere;
 use crate::basics::error::from_txn;
 use crate::basics::planted::{self, Bug};
-use crate::node::Node;
 use crate::node::regions::FreshValues;
+use crate::node::{Node, standby};
 
 /// The number of values that a node takes at once, unless the sequence has a larger CACHE. Values that are left when
 /// the node stops are lost, as after a crash of PostgreSQL.
@@ -310,14 +310,19 @@ impl Sequences {
     /// state (after a restored dump, for example) gets no value that another node may have returned.
     pub async fn state(&self, sequence: &SequenceDescriptor) -> Result<SequenceState> {
         let (counter, definition) = (sequence.counter, Definition::of(sequence));
-        let record = self
+        let (record, standby) = self
             .coordinator
             .run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
-                Box::pin(read_record(txn, counter))
+                Box::pin(standby::get_with_standby(txn, keys::sequence(counter)))
             })
             .await
             .map_err(|error| from_txn(&error))?;
+        let record = record.map(|bytes| Record::decode(&bytes)).transpose()?;
         let Some(Record { state: stored, is_served }) = record else { return Ok(definition.initial()) };
+        if standby.is_some() {
+            // A standby has no sequence server, and no blocks.
+            return Ok(stored);
+        }
         if is_served {
             return match Box::pin(self.client.state(Request::Look(definition))).await {
                 // No node can replace a lost server, and a dump must still work.
@@ -330,9 +335,16 @@ impl Sequences {
     }
 }
 
+/// Reads a record in order to change it, which a standby refuses (SB3).
 async fn read_record(txn: &mut Transaction, counter: DescriptorId) -> txn::Result<Option<Record>> {
-    let stored = txn.get(&[keys::sequence(counter)], None).await?.pop().flatten();
-    Record::found(stored)
+    Record::found(standby::get_at_primary(txn, keys::sequence(counter)).await?)
+}
+
+/// In the commit that changes the role of the cluster: ends the term of the sequence server, and makes the blocks of all
+/// nodes void (SB9). The other cluster may set any sequence.
+pub(crate) async fn void_all_values(txn: &mut Transaction) -> txn::Result<()> {
+    server::vacate(txn).await?;
+    if planted::on(Bug::BlockOutlastsRole) { Ok(()) } else { changes::void_all(txn).await }
 }
 
 /// The stored state; `None` if only the sequence server knows it (SQ4).

@@ -36,6 +36,7 @@ use txn::{Coordinator, FailureKind, LeasedKey, OwnWrites, Read, RetryPolicy, Tra
 
 use crate::basics::error::{after_wait, conflict_of, corrupt, from_txn};
 use crate::basics::planted::{self, Bug};
+use crate::node::standby;
 use crate::session::limits::Limits;
 
 /// Entries kept in the change log. A node that is further behind reads the whole catalog.
@@ -74,6 +75,10 @@ pub struct StoredCatalog {
     audited: AtomicBool,
     /// See [`StoredCatalog::newest_shared_version`].
     shared_version: AtomicU64,
+    /// See [`crate::node::Node::is_standby`].
+    pub(super) is_standby: AtomicBool,
+    /// Notified after that has changed.
+    pub(super) role_changed: tokio::sync::Notify,
     /// The limits of roles and databases in the newest snapshot. Lock `snapshots` first.
     pub(crate) limits: Limits,
 }
@@ -92,6 +97,8 @@ impl StoredCatalog {
             versions: AtomicU64::new(0),
             audited: AtomicBool::new(false),
             shared_version: AtomicU64::new(0),
+            is_standby: AtomicBool::new(false),
+            role_changed: tokio::sync::Notify::new(),
             limits: Default::default(),
         })
     }
@@ -146,6 +153,9 @@ impl StoredCatalog {
             self.audited.store(snapshot.has_audited_tables(), Ordering::Release);
             self.shared_version.store(snapshot.shared_version, Ordering::Release);
             self.limits.follow(snapshot);
+            if self.is_standby.swap(snapshot.is_standby(), Ordering::AcqRel) != snapshot.is_standby() {
+                self.role_changed.notify_one();
+            }
         }
         if snapshots.len() > SNAPSHOTS_KEPT.get()
             && let Some(oldest) = snapshots.pop_back()
@@ -377,8 +387,8 @@ impl StoredCatalog {
 /// Reserves so many ids, none of them below `floor`. Returns the first id that had never been reserved, and the first
 /// of these.
 pub async fn take_ids_in(txn: &mut txn::Transaction, floor: u32, count: u32) -> txn::Result<(u32, u32)> {
-    let found = txn.get(&[keys::next_id()], None).await?;
-    let unused = read_version(found.into_iter().next()).map_err(txn::Error::User)?;
+    let found = standby::get_at_primary(txn, keys::next_id()).await?;
+    let unused = read_version(Some(found)).map_err(txn::Error::User)?;
     let unused = u32::try_from(unused)
         .map_err(|_| txn::Error::User(corrupt("the counter of ids is out of range")))?
         .max(FIRST_USER_ID);

@@ -17,9 +17,14 @@ pub fn is_in_future(node: &Node, at: Timestamp) -> bool {
     at > clock.last().max(Timestamp::new(clock.physical(), u32::MAX)).add(clock.max_offset())
 }
 
-/// Returns 22023 if a client gives `read_after` a token from the future. The settings themselves refuse other text.
+/// Returns 22023 if a client gives `read_after` a token from the future, and 0A000 for any token on a standby. The
+/// settings themselves refuse other text.
 pub fn check_token(node: &Node, name: &str, value: Option<&str>) -> Result<()> {
     let token = value.filter(|_| name.eq_ignore_ascii_case(READ_AFTER)).map(str::trim).and_then(from_decimal);
+    if token.is_some() && node.is_standby() {
+        // Its clock passes a token of the primary before it has that commit.
+        return Err(Error::unsupported(format!("{READ_AFTER} on a standby")));
+    }
     token.map_or(Ok(()), |token| refuse_future(node, token))
 }
 

@@ -30,6 +30,8 @@ pub enum Reason {
     MissedNotifications = 6,
     /// The session holds advisory locks, and the lease of its node has ended.
     AdvisoryLocksLost = 7,
+    /// The cluster has become a standby.
+    Demoted = 8,
 }
 
 #[derive(Default)]
@@ -149,6 +151,10 @@ impl CancelHandle {
             reason if reason == Reason::MissedNotifications as u8 => Some(Error::new(
                 sqlstate::CONNECTION_FAILURE,
                 "terminating connection because it may have missed notifications",
+            )),
+            reason if reason == Reason::Demoted as u8 => Some(Error::new(
+                sqlstate::ADMIN_SHUTDOWN,
+                "terminating connection because the cluster has become a standby",
             )),
             reason if reason == Reason::TransactionTimeout as u8 => Some(Error::new(
                 sqlstate::TRANSACTION_TIMEOUT,

@@ -1,4 +1,4 @@
-//! The mode READ ONLY of a transaction, and its errors.
+//! The mode READ ONLY of a transaction, and its errors. All transactions of a standby cluster have it.
 
 use std::sync::atomic::Ordering;
 
@@ -6,6 +6,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 
 use super::SessionShared;
+use crate::session::cancel::Reason;
 use crate::session::settings::{LAST_COMMIT, Settings, parse_bool};
 
 /// The setting that shows and changes the mode. [`Settings`] does not hold its value, so RESET ALL keeps the mode, and
@@ -16,6 +17,19 @@ pub const SETTING: &str = "transaction_read_only";
 pub fn refused(what: &str) -> Error {
     let message = format!("cannot execute {what} in a read-only transaction");
     Error::new(sqlstate::READ_ONLY_SQL_TRANSACTION, message)
+}
+
+/// The setting that tells drivers of a standby.
+pub const IN_HOT_STANDBY: &str = "in_hot_standby";
+
+/// The error 25006 for a write that the mode of a transaction has not stopped.
+pub fn refused_on_standby() -> Error {
+    Error::new(sqlstate::READ_ONLY_SQL_TRANSACTION, "cannot write, because this cluster is a standby")
+}
+
+/// The error for READ WRITE on a standby, as in PostgreSQL.
+pub fn never_on_standby() -> Error {
+    Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "cannot set transaction read-write mode during recovery")
 }
 
 /// The error 25001 for READ WRITE after a query.
@@ -42,6 +56,37 @@ impl SessionShared {
     /// Sets the mode of the transaction. The caller has checked that it may.
     pub fn set_read_only(&self, read_only: bool) {
         self.read_only.store(read_only, Ordering::Relaxed);
+    }
+
+    /// Whether the cluster was a standby when the transaction began.
+    #[inline]
+    pub fn is_on_standby(&self) -> bool {
+        self.on_standby.load(Ordering::Relaxed)
+    }
+
+    /// Between two transactions: the cluster has got another role.
+    #[cold]
+    pub fn set_on_standby(&self, is_standby: bool) {
+        if is_standby {
+            self.end_at_demotion();
+        }
+        self.on_standby.store(is_standby, Ordering::Relaxed);
+        self.change_settings(|settings| {
+            settings.show(IN_HOT_STANDBY, if is_standby { "on" } else { "off" });
+            settings.generation += 1;
+        });
+    }
+
+    /// SB9: ends a session that began at a primary, so that its client looks for the new one.
+    pub(crate) fn end_at_demotion(&self) {
+        if !self.is_on_standby() && !self.changes_role.load(Ordering::Relaxed) {
+            self.cancel.terminate(Reason::Demoted);
+        }
+    }
+
+    /// The session is about to change the role of the cluster. Its client must get the answer.
+    pub fn outlast_demotion(&self) {
+        self.changes_role.store(true, Ordering::Relaxed);
     }
 
     /// The settings as the client sees them: with the modes of the transaction, and the last commit.

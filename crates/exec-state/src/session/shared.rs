@@ -124,6 +124,10 @@ pub struct SessionShared {
     pub temporary_commits: super::TemporaryCommits,
     /// See [`SessionShared::is_read_only`].
     pub(crate) read_only: AtomicBool,
+    /// See [`SessionShared::is_on_standby`].
+    pub(super) on_standby: AtomicBool,
+    /// See [`SessionShared::outlast_demotion`].
+    pub(super) changes_role: AtomicBool,
     /// See [`SessionShared::isolation`].
     pub(crate) isolation: super::isolation::Isolation,
     pub(crate) transaction_ids: SeldomUsed<super::transaction_ids::TransactionIds>,
@@ -238,6 +242,7 @@ impl SessionShared {
             audited: AtomicBool::new(settings.cached().audit != Classes::default()),
             settings_generation: AtomicU64::new(settings.generation),
             has_rare_settings: AtomicBool::new(settings.cached().rare.is_some()),
+            on_standby: AtomicBool::new(settings.is_on(super::read_only::IN_HOT_STANDBY)),
             settings: Mutex::new(settings),
             notices: SeldomUsed::default(),
             held_values: Mutex::default(),
@@ -263,6 +268,7 @@ impl SessionShared {
             temporary: OnceLock::new(),
             temporary_commits: super::TemporaryCommits::default(),
             read_only: AtomicBool::new(false),
+            changes_role: AtomicBool::new(false),
             isolation: Default::default(),
             transaction_ids: SeldomUsed::default(),
             imported: Mutex::default(),

@@ -119,6 +119,8 @@ impl IdempotencyKey {
             let entry = Entry::decode(&bytes).map_err(txn::Error::User)?;
             return Ok(if entry.is_committed { CommitStatus::Committed } else { CommitStatus::NotCommitted });
         }
+        // The primary may have the entry.
+        crate::node::standby::require_primary(txn).await?;
         if self.may_have_expired(node).await? {
             return Ok(CommitStatus::Unknown);
         }

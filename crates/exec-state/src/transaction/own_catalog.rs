@@ -12,6 +12,7 @@ pub(crate) mod ddl_events;
 pub(crate) mod dependence;
 mod kept_catalog;
 pub(crate) mod older_definitions;
+mod standby;
 mod stream_notes;
 mod temporary_catalog;
 
@@ -69,6 +70,8 @@ pub(crate) struct OwnCatalog {
     schemas: Vec<DescriptorId>,
     /// The session for which it commits DDL, if that has a temporary schema.
     pub session: Option<Arc<SessionShared>>,
+    /// It applies a layer of the primary, so it may change the catalog of a standby.
+    is_applying: bool,
 }
 
 #[derive(Clone, Default)]
@@ -105,6 +108,7 @@ impl OwnCatalog {
             temporary_ts: None,
             schemas: Vec::new(),
             session: None,
+            is_applying: false,
         }
     }
 
@@ -325,6 +329,10 @@ impl Tx {
         let version = self.own.base.version;
         if committed.version == version || has_own && committed.version < version {
             return Ok(());
+        }
+        // SB3: the transaction began at a primary, so it is not read-only.
+        if committed.is_standby() && !self.own.base.is_standby() {
+            return Err(changed_concurrently());
         }
         if has_own {
             let changes = self.own.base.changes_to(&committed);
@@ -577,6 +585,7 @@ impl Tx {
                 let version = stored_catalog::lock_version(&mut self.txn).await?;
                 self.rebase_on_locked(version).await?;
             }
+            self.check_standby_changes()?;
             self.break_dependences()?;
             let ids = self.own.changes.descriptors.union(&self.own.changes.analyzed).copied().collect();
             let mut next = self.catalog.with_descriptors(&[]);

@@ -540,7 +540,11 @@ impl Session {
             let a_little_ago = || Timestamp::new(self.node.env.clock().wall(), 0).sub(FOLLOWER_READ_LAG);
             self.read_at = follower.then(a_little_ago);
             self.follower_ts = self.read_at;
-            self.shared.set_read_only(read_only || follower);
+            let is_standby = self.node.is_standby();
+            if is_standby != self.shared.is_on_standby() {
+                self.shared.set_on_standby(is_standby);
+            }
+            self.shared.set_read_only(read_only || follower || is_standby);
             self.choose_isolation();
             self.begin_log();
             self.shared.begin_frame();
@@ -571,6 +575,10 @@ impl Session {
             }
             let may_defer = self.situation().defers_counters();
             if let Some(tx) = &mut self.tx {
+                // SB3: the node may have learnt of a demotion only now.
+                if tx.catalog.is_standby() {
+                    self.shared.set_read_only(true);
+                }
                 self.shared.set_txn(tx.txn().id());
                 tx.row_locks.last_txn = self.last.take();
                 tx.writes.defers_nothing = !may_defer;

@@ -969,6 +969,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         self.spawn("dropped-tables", async move {
             stopping.run_until_cancelled(dropped.collect_garbage()).await;
         });
+        self.spawn_until_stop("role", node.clone().follow_role());
         self.spawn_until_stop("older-definitions", node.clone().store_choices_in_background());
         let (mut analyzing, admission) = (node.clone().analyze_in_background(), self.admission.clone());
         self.spawn_until_stop(

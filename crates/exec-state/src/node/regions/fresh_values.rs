@@ -59,6 +59,12 @@ impl FreshValues {
         self.surveys.lock().retain(|(table, _), _| catalog.table_by_id(*table).is_some());
     }
 
+    /// Drops all tickets and surveys.
+    pub(crate) fn forget_all(&self) {
+        self.tickets.lock().values_mut().for_each(|tickets| *tickets = Tickets::default());
+        self.surveys.lock().clear();
+    }
+
     /// In the transaction that reserves a block: takes its fresh part.
     pub(crate) async fn reserve(
         txn: &mut Transaction,

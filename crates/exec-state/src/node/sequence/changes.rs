@@ -65,11 +65,24 @@ impl Sequences {
         };
         let _one = self.changes.following.lock().await;
         let followed = self.changes.followed.load(Ordering::Acquire);
-        for counter in list.since(followed).unwrap_or_else(|| self.shared_counters(&catalog.latest())) {
-            self.forget(counter).await;
+        match list.since(followed) {
+            Some(counters) => {
+                for counter in counters {
+                    self.forget(counter).await;
+                }
+            }
+            None => self.forget_all(&catalog.latest()).await,
         }
         self.changes.followed.fetch_max(list.newest, Ordering::AcqRel);
         Ok(())
+    }
+
+    /// Drops the blocks of all sequences that are not temporary, and what this node knows of their values (MR11).
+    pub(crate) async fn forget_all(&self, catalog: &Snapshot) {
+        for counter in self.shared_counters(catalog) {
+            self.forget(counter).await;
+        }
+        self.fresh.forget_all();
     }
 
     /// Makes all blocks void that any node has taken of this counter so far.
@@ -101,6 +114,12 @@ async fn add_to_list(txn: &mut Transaction, counter: DescriptorId) -> txn::Resul
     let mut list = ChangeList::decode(stored.as_deref()).map_err(txn::Error::User)?;
     list.add(counter);
     txn.put(keys::sequence_changes(), list.encode())
+}
+
+/// Stores a change that the list does not name, so that each node drops all its blocks.
+pub(super) async fn void_all(txn: &mut Transaction) -> txn::Result<()> {
+    let newest = read_list(txn).await?.newest + 1;
+    txn.put(keys::sequence_changes(), ChangeList { newest, dropped: newest, listed: Vec::new() }.encode())
 }
 
 /// The last changes of sequences. They are numbered from 1.

@@ -170,6 +170,9 @@ impl Server {
         let ended = self.coordinator.run(TxnOptions::default(), |txn| {
             Box::pin(async move {
                 let is_current = read_appointment(txn).await?.term == term;
+                if is_current && succeeds {
+                    crate::node::standby::require_primary(txn).await?;
+                }
                 if is_current {
                     txn.put(keys::sequence_server(), next.encode())?;
                 }
@@ -224,6 +227,12 @@ impl Server {
 async fn read_appointment(txn: &mut Transaction) -> txn::Result<Appointment> {
     let stored = txn.get(&[keys::sequence_server()], None).await?.pop().flatten();
     Appointment::decode(stored).map_err(txn::Error::User)
+}
+
+/// Ends the present term, without a successor.
+pub(super) async fn vacate(txn: &mut Transaction) -> txn::Result<()> {
+    let term = read_appointment(txn).await?.term + 1;
+    txn.put(keys::sequence_server(), Appointment { term, node: None }.encode())
 }
 
 /// The records of these counters; `None` if the term has ended (SQ3).

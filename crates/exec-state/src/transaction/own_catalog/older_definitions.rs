@@ -57,6 +57,9 @@ pub(crate) fn lacks_choices(catalog: &Snapshot, descriptor: &Descriptor) -> bool
 
 async fn store_all(node: &Arc<Node>) -> Result<()> {
     let catalog = node.newest_catalog().await?;
+    if catalog.is_standby() {
+        return Ok(());
+    }
     let older: Vec<DescriptorId> =
         catalog.descriptors().filter(|(_, it)| lacks_choices(&catalog, it)).map(|(id, _)| id).collect();
     for batch in older.chunks(BATCH) {

@@ -45,6 +45,10 @@ impl Session {
     /// Converts the statement to a change of one row, if it can be pushed down.
     pub(in crate::session) async fn push_down(&mut self, portal: &mut Portal) -> Result<Option<SingleRow>> {
         self.ensure_tx().await?;
+        if self.shared.is_read_only() {
+            // The transaction has found that the cluster is a standby.
+            return Ok(None);
+        }
         let bound = self.bind_prepared(&portal.prepared).await?;
         let (Some(query), Some(program)) = (&bound.query, self.program(&bound)) else { return Ok(None) };
         if !program.may_run_at_leaseholder(&self.parts()?.0.catalog) {

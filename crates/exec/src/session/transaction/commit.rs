@@ -255,6 +255,10 @@ impl Session {
 
     /// Waits for the client's token, and lets the commit validate the session's advisory locks.
     async fn add_conditions(&mut self, tx: &mut Tx) -> Result<()> {
+        // SB3: a read-only transaction may write temporary tables, statistics and messages.
+        if tx.catalog.is_standby() && tx.txn().has_writes() {
+            return Err(exec_state::session::read_only::refused_on_standby());
+        }
         if let Some(token) = self.shared.read_after().filter(|token| tx.read_ts() < *token) {
             // No statement has followed the one that set it (G2).
             Box::pin(wait_for_token(&self.node, token)).await?;

@@ -131,6 +131,9 @@ impl Session {
             self.set_deferrable(deferrable)?;
         }
         if let Some(read_only) = modes.read_only {
+            if !read_only && (self.shared.is_on_standby() || self.node.is_standby()) {
+                return Err(read_only::never_on_standby());
+            }
             if !read_only && self.shared.is_read_only() {
                 if self.tx.as_ref().is_some_and(|tx| !tx.savepoints.is_empty()) {
                     let message = "cannot set transaction read-write mode inside a read-only transaction";

@@ -10,7 +10,6 @@ use crate::basics::api::void;
 pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("age_xid", |_| Ok(Datum::Int4(0))),
     function("mxid_age", |_| Ok(Datum::Int4(0))),
-    function("pg_is_in_recovery", |_| Ok(Datum::Bool(false))),
     function("pg_is_wal_replay_paused", |_| Ok(Datum::Bool(false))),
     function("pg_jit_available", |_| Ok(Datum::Bool(false))),
     function("pg_reload_conf", |_| Ok(Datum::Bool(true))),

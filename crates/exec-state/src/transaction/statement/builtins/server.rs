@@ -13,6 +13,7 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_blocking_pids", pg_blocking_pids),
     function("pg_cancel_backend", |call| signal(call, SessionSignal::Cancel)),
     function("pg_conf_load_time", start_time),
+    function("pg_is_in_recovery", |call| Ok(Datum::Bool(call.session.node.is_standby()))),
     function("pg_isolation_test_session_is_blocked", is_blocked_by_any),
     function("pg_notification_queue_usage", pg_notification_queue_usage),
     function("pg_notify", pg_notify).once_in_row(),
