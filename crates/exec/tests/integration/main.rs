@@ -48,3 +48,4 @@ mod statistics;
 mod table_locks;
 mod temporary;
 mod types;
+mod vector_entries;
