@@ -15,7 +15,9 @@ const TABLE: &str = "CREATE TABLE t (id int PRIMARY KEY, v vector(3), n int)";
 const INDEX: &str = "CREATE INDEX by_v ON t USING hnsw (v vector_l2_ops)";
 
 fn insert(first: u32, last: u32) -> String {
-    format!("INSERT INTO t SELECT i, ARRAY[i % 7, i % 11, i % 13 - 6], 0 FROM generate_series({first}, {last}) i")
+    format!(
+        "INSERT INTO t SELECT i, ARRAY[i % 7, i % 11, i % 13 - 6], 0 FROM generate_series({first}, {last}) i"
+    )
 }
 
 async fn start(statements: &[&str]) -> (World, Client) {
@@ -87,7 +89,10 @@ async fn each_write_keeps_one_entry_for_each_row() {
         ("UPDATE t SET v = '[9,9,9]' WHERE id = 2", 23),
         ("UPDATE t SET v = CASE WHEN v IS NULL THEN '[1,2,3]'::vector END WHERE id IN (-2, 3)", 23),
         ("UPDATE t SET id = 21 - id WHERE id > 0", 23),
-        ("INSERT INTO t VALUES (4, '[4,4,4]', 0), (30, NULL, 0) ON CONFLICT (id) DO UPDATE SET v = excluded.v", 24),
+        (
+            "INSERT INTO t VALUES (4, '[4,4,4]', 0), (30, NULL, 0) ON CONFLICT (id) DO UPDATE SET v = excluded.v",
+            24,
+        ),
         ("BEGIN; DELETE FROM t; ROLLBACK", 24),
         ("DELETE FROM t WHERE id = 5", 23),
         ("DELETE FROM t WHERE id < 3", 18),
@@ -118,7 +123,9 @@ async fn a_build_trains_on_the_indexed_vectors_and_a_new_table_forgets_them() {
     client.rows("ALTER TABLE t ALTER n TYPE int8; CREATE TABLE alike (LIKE t INCLUDING INDEXES)").await;
     assert!(is_intact(&world).await && !is_trained(&world, "alike"));
     let stored = catalog::encoding::encode(&Descriptor::Table(Arc::new(descriptor(&world, "t")))).unwrap();
-    let Descriptor::Table(read) = catalog::encoding::decode(&stored).unwrap() else { panic!("it is a table") };
+    let Descriptor::Table(read) = catalog::encoding::decode(&stored).unwrap() else {
+        panic!("it is a table")
+    };
     assert_eq!(read.indexes[1].cells(), Some(&trained));
     assert!(catalog::encoding::decode(&stored[..stored.len() / 2]).is_err());
 
