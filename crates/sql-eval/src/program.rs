@@ -3,6 +3,7 @@
 
 mod batches;
 mod colocated;
+mod estimates;
 mod joins;
 mod precheck;
 mod runner;
@@ -11,6 +12,7 @@ mod top;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use datum::apart::{self, Part};
 use datum::error::{Error, Result};
 use datum::planted::{self, Bug};
@@ -19,6 +21,7 @@ use datum::value::Datum;
 
 pub use self::batches::{BatchRunner, KeyUnpacker, Limits};
 pub use self::colocated::{ColocatedJoin, ColocatedRunner, ColocatedScan};
+pub use self::estimates::EstimatedEntry;
 pub use self::joins::{FAN_OUT_MAX, JoinCounts, Joins, Probe, ProbeKind, STEPS_MAX, Step};
 pub use self::precheck::Precheck;
 pub use self::runner::ProgramRunner;
@@ -82,6 +85,9 @@ pub enum Output {
     Sample(u32),
     /// Like [`Output::Rows`], but only for the first rows in an order. Since cluster version 7.
     Top(Vec<Expr>, Arc<TopN>),
+    /// For the entries of a vector index, their estimated distances from this encoded query. Each row is one `bytea` with
+    /// many [`EstimatedEntry`]s, so the scan must have no row limit. Since cluster version 9.
+    Estimates(Bytes),
 }
 
 impl Output {
@@ -105,6 +111,7 @@ impl Output {
             Output::Partial { group_by, aggregates } => group_by.len() + aggregates.len(),
             Output::Joined(joins) => joins.output.width(),
             Output::Sample(_) => 2,
+            Output::Estimates(_) => 1,
             Output::Colocated(join) => join.scans.last().map_or(0, ColocatedScan::width),
         }
     }

@@ -194,7 +194,7 @@ fn nodes(compiler: &mut Compiler<'_>, output: &Output) -> Option<Vec<Node>> {
         Output::Rows(exprs) => compiler.values(exprs),
         Output::Top(exprs, top) => compiler.values(top.exprs().chain(exprs)),
         Output::Partial { group_by, aggregates } => GroupKernels::nodes(compiler, group_by, aggregates),
-        Output::Joined(_) | Output::Colocated(_) | Output::Sample(_) => None,
+        Output::Joined(_) | Output::Colocated(_) | Output::Sample(_) | Output::Estimates(_) => None,
     }
 }
 

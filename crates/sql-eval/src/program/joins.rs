@@ -113,7 +113,7 @@ impl Joins {
             Output::Partial { group_by, aggregates } => {
                 group_by.iter().chain(aggregates.iter().flat_map(|call| call.exprs())).for_each(add);
             }
-            Output::Joined(_) | Output::Colocated(_) | Output::Sample(_) => {}
+            Output::Joined(_) | Output::Colocated(_) | Output::Sample(_) | Output::Estimates(_) => {}
         }
         columns
     }

@@ -8,6 +8,7 @@ use datum::error::{Error, Result};
 use datum::row::Decoder;
 use datum::value::Datum;
 
+use super::estimates::Estimates;
 use super::joins::JoinRunner;
 use super::top::TopRows;
 use super::{Output, Precheck, Program};
@@ -50,6 +51,7 @@ enum Out {
     Sample(Batch, u32),
     /// With the decoder of the sort keys. The other columns are decoded only for the rows that are kept.
     Top(Box<TopRows>, Box<Decoder>),
+    Estimates(Box<Estimates>),
 }
 
 impl ProgramRunner {
@@ -78,6 +80,9 @@ impl ProgramRunner {
                 return Err(Error::internal("a program has nested joins"));
             }
             Output::Sample(share) => (Out::Sample(Batch::new(2), *share), decoder(&|_| false)),
+            Output::Estimates(query) => {
+                (Out::Estimates(Box::new(Estimates::new(query.clone()))), decoder(&|_| false))
+            }
             Output::Top(exprs, top) => {
                 let rows = Box::new(TopRows::new(top.clone(), exprs.len()));
                 (Out::Top(rows, Box::new(others(&mut top.exprs()))), others(&mut exprs.iter()))
@@ -119,7 +124,7 @@ impl ProgramRunner {
     pub(crate) fn needs_keys(&self) -> bool {
         self.for_output.needs_key()
             || self.for_filter.as_ref().is_some_and(Decoder::needs_key)
-            || matches!(self.sink.out, Out::Sample(_, 1..))
+            || matches!(self.sink.out, Out::Sample(_, 1..) | Out::Estimates(_))
             || matches!(&self.sink.out, Out::Top(_, for_order) if for_order.needs_key())
     }
 
@@ -191,6 +196,9 @@ impl ProgramRunner {
             }
             return Ok(());
         }
+        if let Out::Estimates(estimates) = &mut self.sink.out {
+            return estimates.add(&self.program.layout, key, value);
+        }
         if let (Out::Top(rows, for_order), Output::Top(exprs, _)) = (&mut self.sink.out, &self.program.output)
         {
             for_order.decode_over(key, value, &mut self.row)?;
@@ -243,7 +251,7 @@ impl ProgramRunner {
                 }
             }
             Out::Top(rows, _) => rows.offer(values),
-            Out::Groups(_) | Out::Sample(..) => {}
+            Out::Groups(_) | Out::Sample(..) | Out::Estimates(_) => {}
         }
     }
 
@@ -262,6 +270,7 @@ impl ProgramRunner {
         match &self.sink.out {
             Out::Groups(groups) => groups.memory_estimate(),
             Out::Top(rows, _) => rows.bytes(),
+            Out::Estimates(estimates) => estimates.bytes(),
             _ => self.sink.bytes,
         }
     }
@@ -272,6 +281,7 @@ impl ProgramRunner {
             Out::Columns(batch) | Out::Rows(batch) | Out::Sample(batch, _) => batch,
             Out::Groups(groups) => groups.finish_partial()?,
             Out::Top(rows, _) => rows.finish(),
+            Out::Estimates(estimates) => estimates.finish(),
         };
         Ok(match self.joins {
             Some(joins) => joins.finish(rows),

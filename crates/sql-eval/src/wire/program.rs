@@ -19,6 +19,8 @@ pub(super) const TOP: u8 = 5;
 pub(super) const RANKED: u8 = 6;
 /// The same for [`Output::Colocated`] with stages.
 const STAGED: u8 = 7;
+/// The same for [`Output::Estimates`].
+const ESTIMATES: u8 = 8;
 
 impl Wire for Output {
     fn put(&self, out: &mut Vec<u8>) {
@@ -48,6 +50,10 @@ impl Wire for Output {
                 out.push(SAMPLE);
                 share.put(out);
             }
+            Output::Estimates(query) => {
+                out.push(ESTIMATES);
+                query.put(out);
+            }
             Output::Top(columns, top) => {
                 let is_ranked = top.ranking != Ranking::default();
                 out.push(if is_ranked { RANKED } else { TOP });
@@ -76,6 +82,7 @@ impl Wire for Output {
                 Ok(Output::Colocated(join.into()))
             }
             SAMPLE => Ok(Output::Sample(Wire::take(input)?)),
+            ESTIMATES => Ok(Output::Estimates(Wire::take(input)?)),
             tag @ (TOP | RANKED) => {
                 let (columns, keys, limit): (_, Vec<_>, _) = Wire::take(input)?;
                 let ranking =

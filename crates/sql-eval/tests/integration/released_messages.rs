@@ -72,6 +72,14 @@ fn first_rows_and_first_ranks_keep_their_bytes() {
     assert!(Output::from_bytes(&message(6, &[1, 3])).is_err(), "an unknown rank");
 }
 
+/// The tag 8, of cluster version 9.
+#[test]
+fn estimates_keep_their_bytes() {
+    let (output, bytes) = (Output::Estimates(vec![5, 6].into()), [8, 2, 5, 6]);
+    assert_eq!(output.to_bytes(), bytes);
+    assert_eq!(format!("{:?}", Output::from_bytes(&bytes).unwrap()), format!("{output:?}"));
+}
+
 /// A colocated join of one scan.
 fn colocated(stages: Vec<Stage>) -> Output {
     let layout = RowLayout {
