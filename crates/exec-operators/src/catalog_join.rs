@@ -74,7 +74,7 @@ impl CatalogJoin<'_> {
 }
 
 fn is_stored(kind: &PlanKind) -> bool {
-    matches!(kind, PlanKind::Scan(_) | PlanKind::LookupJoin { .. })
+    matches!(kind, PlanKind::Scan(_) | PlanKind::LookupJoin { .. } | PlanKind::VectorSearch(_))
 }
 
 /// The keys that all rows of the first input give. A link whose expression fails gives none: the join reports that.

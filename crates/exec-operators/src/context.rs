@@ -145,6 +145,8 @@ pub struct Profile {
     pub(crate) joined_shards: u64,
     /// The keys of a lookup join whose rows a scan has found.
     pub(crate) scanned_keys: u64,
+    /// The work of a vector search.
+    pub(crate) search: sql::explain::SearchCounts,
 }
 
 impl Profile {

@@ -61,6 +61,7 @@ pub fn render(
             is_in_scan: profile.is_in_scan,
             joined_shards: profile.joined_shards,
             scanned_keys: profile.scanned_keys,
+            search: profile.search,
         })
     };
     let whole = measured.map(|(_, took, reads)| (took, reads));

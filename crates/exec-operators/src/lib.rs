@@ -75,6 +75,7 @@ mod subquery_cache;
 mod top_n;
 pub mod triggers;
 mod values;
+mod vector_search;
 mod virtual_scan;
 mod way_out;
 mod window;
@@ -186,6 +187,7 @@ fn build_node<'p>(plan: &'p Plan, top: &'p Plan) -> BoxOperator<'p> {
             Box::new(window::Window::new(input, partition_by, order_by, calls, flow))
         }
         PlanKind::WayOut(plans) => Box::new(way_out::WayOut::new(plans)),
+        PlanKind::VectorSearch(search) => Box::new(vector_search::Search::new(plan, search)),
         PlanKind::NestedLoopJoin { left, right, kind, on } => {
             let join =
                 nested_loop_join::NestedLoopJoin::new((left, top), right, *kind, on.as_ref(), plan.pace);

@@ -8,6 +8,7 @@
 //!                                          primary key
 //! ```
 
+mod candidates;
 mod large_values;
 mod rescan;
 
@@ -31,6 +32,7 @@ use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 use txn::{OwnWrites, PartSize, Read, ScanOptions, ScanStream};
 
+pub(crate) use self::candidates::CandidateRows;
 pub(crate) use self::rescan::Rescan;
 use super::ahead::{Window, gathers, want_spans};
 use super::filter::filter_batch;

@@ -11,6 +11,7 @@ mod pace;
 mod pin;
 mod regions;
 mod shards;
+mod vector_search;
 mod way_out;
 mod window_flow;
 
@@ -32,6 +33,7 @@ pub use self::pace::Pace;
 pub use self::pin::{Pin, PinnedRead, Pinning};
 pub(crate) use self::shards::plain_distribution_column;
 pub use self::shards::{ANSWER_TO_TABLES, STAGE_ROWS_MIN, fixed_values, is_sent_to_shards, shards_searched};
+pub use self::vector_search::{DistanceBound, VectorSearch};
 pub use self::way_out::{EarlyEnd, WayOut};
 pub use self::window_flow::{Lookahead, TOP_ROWS_MAX, WindowFlow, begins_with, pays_to_rank};
 pub use crate::optimize::Choice;
@@ -155,6 +157,11 @@ impl Plan {
         }
     }
 
+    /// Whether this node itself reads a stored table.
+    pub fn reads_table(&self) -> bool {
+        matches!(self.kind, PlanKind::Scan(_) | PlanKind::LookupJoin { .. } | PlanKind::VectorSearch(_))
+    }
+
     /// This node, and all nodes below it.
     pub fn subtree(&self) -> Vec<&Plan> {
         let (mut all, mut at) = (vec![self], 0);
@@ -203,6 +210,7 @@ impl Plan {
             }
             // The other plan reads the same tables, and seldom runs.
             PlanKind::WayOut(plans) => visit(&plans.early),
+            PlanKind::VectorSearch(search) => visit(&search.approximate),
             Append(plans) => plans.iter().for_each(visit),
             With { ctes, input } => ctes.iter().map(|(_, cte)| &cte.plan).chain([&**input]).for_each(visit),
         }
@@ -498,13 +506,15 @@ pub enum PlanKind {
     Apply { input: Box<Plan>, inner: Box<Plan>, kind: ApplyKind, bind: Vec<(usize, u32)> },
     /// The rows of one of two plans.
     WayOut(Box<WayOut>),
+    /// Rows that are near a vector.
+    VectorSearch(Box<VectorSearch>),
     /// UNION ALL.
     Append(Vec<Plan>),
     /// INTERSECT, EXCEPT.
     SetOp { left: Box<Plan>, right: Box<Plan>, kind: SetOpKind },
     /// WITH RECURSIVE: `start`, then `step` over the rows of the last iteration (`WorkScan` with the same id).
     Recursive { id: u32, start: Box<Plan>, step: Box<Plan>, union_all: bool },
-    /// Rows of the last iteration.
+    /// Rows of the last iteration, or the candidates of the `VectorSearch` around this node.
     WorkScan(u32),
     /// Rows of an entry of `Query::ctes`, or of the `With` around this node.
     CteScan(usize),

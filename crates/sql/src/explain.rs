@@ -43,6 +43,31 @@ pub struct Actual {
     pub joined_shards: u64,
     /// The keys of a lookup join whose rows a scan has found, in total.
     pub scanned_keys: u64,
+    /// The work of a vector search, in total.
+    pub search: SearchCounts,
+}
+
+/// What a vector search has taken from its index.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SearchCounts {
+    /// Its rounds.
+    pub rounds: u64,
+    /// The cells whose entries it has read.
+    pub cells: u64,
+    /// The entries whose rows it has read.
+    pub candidates: u64,
+}
+
+impl SearchCounts {
+    /// The sum of both.
+    #[must_use]
+    pub fn plus(self, other: SearchCounts) -> SearchCounts {
+        SearchCounts {
+            rounds: self.rounds + other.rounds,
+            cells: self.cells + other.cells,
+            candidates: self.candidates + other.candidates,
+        }
+    }
 }
 
 /// What the reads of a node or of a statement have cost, in total over all loops.
@@ -194,7 +219,7 @@ impl Output<'_> {
         })
     }
 
-    /// The second plan of a way out is shown with VERBOSE, or if it has run.
+    /// The second plan of a way out or of a vector search is shown with VERBOSE, or if it has run.
     fn children<'n, 'p>(&self, node: &'n ExplainNode<'p>) -> Vec<&'n Child<'p>> {
         let is_shown = |child: &&Child<'_>| {
             child.relationship != OTHERWISE || self.explain.verbose || self.measured(&child.node).is_some()
@@ -244,6 +269,12 @@ impl Output<'_> {
                 }
                 if actual.scanned_keys > 0 {
                     out.push(("Keys Found by Scan".to_owned(), Value::Number(actual.scanned_keys as f64)));
+                }
+                let SearchCounts { rounds, cells, candidates } = actual.search;
+                if rounds > 0 {
+                    let counts =
+                        [("Search Rounds", rounds), ("Cells Read", cells), ("Candidates", candidates)];
+                    out.extend(counts.map(|(name, count)| (name.to_owned(), Value::Number(count as f64))));
                 }
                 if actual.is_in_scan {
                     out.push(("Evaluated In".to_owned(), Value::Text("scan".to_owned())));

@@ -328,6 +328,8 @@ fn is_chain<'p>(plan: &'p Plan, found: &mut Vec<&'p Plan>) -> bool {
         PlanKind::Insert { .. } | PlanKind::ByRow { .. } => plan.inputs(),
         // The others lock what their inputs read, so they would ask again.
         _ if has_effects(plan) => return false,
+        // It ends a dry run, and its input needs its candidates.
+        PlanKind::VectorSearch(_) => return false,
         // Its leaseholders read its inputs.
         _ if Colocation::of_rows(plan).is_some() => return false,
         _ => plan.inputs(),

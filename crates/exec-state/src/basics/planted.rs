@@ -121,6 +121,14 @@ base::planted_bugs! {
     BuildWithoutCodebook,
     /// Against VX3: an update that keeps the primary key leaves the entry of a vector index as it is.
     UpdateKeepsOldCell,
+    /// Against VX4: a vector search picks its rows by their estimated distances.
+    OrderByEstimate,
+    /// Against VX4: a vector search reads the entries of its index without the transaction's own writes.
+    CandidatesWithoutOwnWrites,
+    /// Against VX5: a vector search ends after its first round.
+    StopAtFirstBudget,
+    /// Against VX7: the cells that a vector search reads are not in the read set.
+    CellsNotInReadSet,
     /// Against SQ1: the sequence server gives out values beyond the stored bound.
     ServeBeyondBound,
     /// Against SQ2: a sequence server goes on serving from memory after it was replaced.

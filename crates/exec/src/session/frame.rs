@@ -142,9 +142,8 @@ impl PlannedStatement {
         let Some(query) = &self.bound.query else { return false };
         query.depends_on.iter().any(|(id, _)| shares_snapshot(*id, catalog))
             || query.nodes().iter().any(|plan| match &plan.kind {
-                PlanKind::Scan(_) | PlanKind::LookupJoin { .. } => true,
                 PlanKind::ByRow { plans, .. } => !plans.is_empty(),
-                _ => false,
+                _ => plan.reads_table(),
             })
     }
 }

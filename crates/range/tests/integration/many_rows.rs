@@ -156,7 +156,11 @@ fn expected(w: &World, program: &Program) -> Outcome {
         exprs.iter().map(|expr| expr.eval(row, &ctx).unwrap()).collect()
     };
     Ok(match &program.output {
-        Output::Joined(_) | Output::Colocated(_) | Output::Sample(_) | Output::Estimates(_) | Output::Top(..) => {
+        Output::Joined(_)
+        | Output::Colocated(_)
+        | Output::Sample(_)
+        | Output::Estimates(_)
+        | Output::Top(..) => {
             unreachable!("no random program has this output")
         }
         Output::Rows(exprs) => rows.iter().map(|row| eval(exprs, row)).collect(),

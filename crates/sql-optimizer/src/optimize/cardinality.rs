@@ -12,7 +12,7 @@ use super::estimate::ROWS_UNKNOWN;
 use super::rewrite::Columns;
 use super::sargs::narrow;
 use crate::logical::{ApplyUse, ColId, Rel, expr_cols, strip};
-use crate::plan::{JoinKind, SetOpKind};
+use crate::plan::{JoinKind, SetOpKind, VectorSearch};
 
 /// Distinct values of a column about which nothing is known.
 const VALUES_GUESSED: f64 = 200.0;
@@ -315,6 +315,9 @@ impl Planner<'_> {
                 estimate.with_rows((rows * 0.5).max(1.0))
             }
             Rel::Recursive { start, .. } => Estimate::of(self.rows(start) * 10.0),
+            Rel::WorkScan { id, cols } if super::vector_search::has_candidates(*id) => {
+                of_table(cols, VectorSearch::first_candidates(10.0))
+            }
             Rel::WorkScan { .. } => Estimate::of(10.0),
             Rel::CteScan { index, cols } => match self.cte_estimates.get(*index) {
                 Some((own, estimate)) => estimate.renamed(own, cols, wanted),

@@ -73,6 +73,10 @@ impl Query {
     fn hopes_for_early_rows(&self) -> bool {
         let mut pending: Vec<&Plan> = self.plans().collect();
         while let Some(plan) = pending.pop() {
+            if matches!(&plan.kind, PlanKind::VectorSearch(search) if search.filter.as_ref().is_some_and(has_param))
+            {
+                return true;
+            }
             if let PlanKind::Scan(scan) = &plan.kind
                 && scan.first_rows.is_some()
                 && scan.bounds.iter().all(KeyBounds::is_whole)
@@ -133,7 +137,7 @@ impl Query {
             PlanKind::LookupJoin { right, keys, .. } => {
                 has_few_rows_for_all_values(right, keys.len(), catalog)
             }
-            PlanKind::WayOut(_) | PlanKind::VirtualScan(..) => false,
+            PlanKind::WayOut(_) | PlanKind::VectorSearch(_) | PlanKind::VirtualScan(..) => false,
             _ => true,
         };
         self.cost() < COST_MIN
@@ -150,7 +154,10 @@ impl Query {
             }),
             _ => {
                 plan.inputs().len() <= 1
-                    && !matches!(plan.kind, PlanKind::LookupJoin { .. } | PlanKind::WayOut(_))
+                    && !matches!(
+                        plan.kind,
+                        PlanKind::LookupJoin { .. } | PlanKind::WayOut(_) | PlanKind::VectorSearch(_)
+                    )
             }
         };
         let has_partition =

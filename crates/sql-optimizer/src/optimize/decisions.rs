@@ -68,9 +68,11 @@ pub(super) enum Topic {
     LateralAggregates,
     /// A subquery with aggregates becomes a join that is grouped by the outer row.
     AggregatesByRow,
+    /// A vector index chooses the first rows.
+    VectorSearch,
 }
 
-const TOPICS: usize = Topic::AggregatesByRow as usize + 1;
+const TOPICS: usize = Topic::VectorSearch as usize + 1;
 
 /// For each topic, where its next decision is searched among those of the pin.
 pub(super) type Positions = [usize; TOPICS];

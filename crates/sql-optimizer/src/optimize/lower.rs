@@ -61,6 +61,8 @@ pub(super) struct Lowering<'p, 'a> {
     special: HashMap<ColId, Arc<SpecialIndexes>>,
     /// The table whose partitions or children are being planned.
     pub(super) tree: Option<Relation>,
+    /// The columns that are read of the candidates of vector searches.
+    pub(super) candidate_columns: ColumnSet,
 }
 
 impl<'p, 'a> Lowering<'p, 'a> {
@@ -74,6 +76,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             trial_nodes_left: TRIAL_NODES_MAX,
             special,
             tree: None,
+            candidate_columns: ColumnSet::new(),
         }
     }
 
@@ -91,7 +94,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
     }
 
     /// Lowers a part of the tree that runs so many times for each run of this place.
-    fn repeated<T>(&mut self, times: f64, lower: impl FnOnce(&mut Self) -> T) -> T {
+    pub(super) fn repeated<T>(&mut self, times: f64, lower: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.runs;
         self.runs *= times;
         let lowered = lower(self);
@@ -209,6 +212,11 @@ impl<'p, 'a> Lowering<'p, 'a> {
         needed: &ColumnSet,
         request: Request<'_>,
     ) -> Result<Subplan> {
+        if request.nearest.is_some()
+            && let Some(found) = self.vector_search(rel, needed, request)?
+        {
+            return Ok(found);
+        }
         let rewritten = match rel {
             Rel::Sort { input, keys } if request.limit.is_some() && request.order.is_empty() => {
                 early_subqueries::before_sort(self.planner, input, keys)
@@ -393,7 +401,12 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 let kind = PlanKind::Recursive { id: *id, start, step, union_all: *all };
                 Ok(self.done(kind, cols.clone(), rows, cost))
             }
-            Rel::WorkScan { id, cols } => Ok(self.done(PlanKind::WorkScan(*id), cols.clone(), rows, rows)),
+            Rel::WorkScan { id, cols } => {
+                if super::vector_search::has_candidates(*id) {
+                    self.candidate_columns.extend(cols.iter().copied().filter(|id| needed.contains(id)));
+                }
+                Ok(self.done(PlanKind::WorkScan(*id), cols.clone(), rows, rows))
+            }
             Rel::CteScan { index, cols } => {
                 Ok(self.done(PlanKind::CteScan(*index), cols.clone(), rows, rows))
             }

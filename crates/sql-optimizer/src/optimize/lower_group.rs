@@ -144,8 +144,11 @@ impl Lowering<'_, '_> {
         // One of the first groups may be the largest.
         let first =
             request.rows.map(|groups| groups * input_rows / rows + self.planner.ties(input_rows, &order));
-        let input =
-            self.lower_for(parts.input, &parts.below, Request { order: &order, limit: None, rows: first })?;
+        let input = self.lower_for(
+            parts.input,
+            &parts.below,
+            Request { order: &order, rows: first, ..Request::default() },
+        )?;
         if input.sorted == 0 {
             return Ok(None);
         }

@@ -13,7 +13,7 @@ use super::estimate::sort_cost;
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::padding::untrimmed;
 use super::rewrite::Columns;
-use super::{Planner, stays_small};
+use super::{Planner, query_vectors, stays_small};
 use crate::logical::{ColId, Rel, varies, volatile};
 use crate::plan::{PlanKind, SortKey};
 
@@ -35,17 +35,21 @@ pub(super) struct Request<'e> {
     pub(super) limit: Option<&'e Expr>,
     /// About so many are used. The estimates of a plan that serves the request are for these rows.
     pub(super) rows: Option<f64>,
+    /// The query itself asks for only so many of the first rows. If their order is a distance, a vector index may
+    /// choose them.
+    pub(super) nearest: Option<&'e Expr>,
 }
 
 impl<'e> Request<'e> {
     /// The first row in this order.
     pub(super) fn first(order: &'e [SortKey], one: &'e Expr) -> Request<'e> {
-        Request { order, limit: Some(one), rows: Some(1.0) }
+        Request { order, limit: Some(one), rows: Some(1.0), nearest: None }
     }
 
     /// For the input of a node that needs so many input rows for each of its own.
     pub(super) fn times(self, factor: f64) -> Request<'e> {
-        Request { order: self.order, limit: None, rows: self.rows.map(|rows| (rows * factor).max(1.0)) }
+        let rows = self.rows.map(|rows| (rows * factor).max(1.0));
+        Request { order: self.order, rows, ..Request::default() }
     }
 
     /// For an input that has `rows` rows and can give only these first keys of the order. All rows that tie with the
@@ -57,7 +61,7 @@ impl<'e> Request<'e> {
         match self.rows {
             _ if order.len() == self.order.len() => Request { order, ..self },
             Some(first) if !order.is_empty() => {
-                Request { order, limit: None, rows: Some(first + planner.ties(rows, order)) }
+                Request { order, rows: Some(first + planner.ties(rows, order)), ..Request::default() }
             }
             _ => Request::default(),
         }
@@ -148,7 +152,10 @@ impl Lowering<'_, '_> {
         let bound = fetched(limit, offset).filter(|_| with_ties.is_none());
         let first = limit.and_then(count).map(|rows| (rows + offset.and_then(count).unwrap_or(0.0)).max(1.0));
         let needed = with_exprs(needed, with_ties.into_iter().flatten().map(|k| &k.expr));
-        let request = Request { order: &[], limit: bound.as_ref(), rows: first };
+        let nearest = bound.as_ref().filter(|_| self.planner.may_search_vectors());
+        let rewritten = nearest.and_then(|_| query_vectors::computed_first(self.planner, input));
+        let input = rewritten.as_ref().unwrap_or(input);
+        let request = Request { order: &[], limit: bound.as_ref(), rows: first, nearest };
         let early = self.lower_for(input, &needed, request)?;
         let input = self.with_way_out(early, input, &needed, request)?;
         let (none, cost) = (HashMap::default(), input.plan.cost);

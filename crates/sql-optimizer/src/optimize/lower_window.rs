@@ -78,9 +78,21 @@ impl Lowering<'_, '_> {
             _ if !partition.is_empty() => Some(self.planner.ties(all, &keys[..partition.len()]) + 1.0),
             _ => None,
         };
+        // A vector index may choose the first rows, if no call needs later ones.
+        let follows_window = request.order.first().is_none_or(|key| {
+            let is_rank = |(id, call): &(ColId, WindowCall)| {
+                call.rank().is_some() && matches!(key.expr, Expr::Column(read, _) if read == *id)
+            };
+            sorted > 0 || (!key.desc && calls.iter().any(is_rank))
+        });
+        let numbered = last.filter(|last| last.rank == Rank::RowNumber && self.planner.may_search_vectors());
+        let nearest = numbered.map(|last| &last.bound).or(request.nearest.filter(|_| follows_window));
+        let is_one_order = partition.is_empty() && !order.is_empty();
+        let nearest = nearest.filter(|_| is_one_order && lookahead.is_some_and(|own| own.rows == 0));
         let asked = match is_repeatable && !ranks_in_shards {
             true => {
-                Request { order: &keys, limit: None, rows: read.zip(ahead).map(|(read, ahead)| read + ahead) }
+                let rows = read.zip(ahead).map(|(read, ahead)| read + ahead);
+                Request { order: &keys, limit: None, rows, nearest }
             }
             false => Request::default(),
         };

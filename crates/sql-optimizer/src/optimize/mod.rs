@@ -27,6 +27,7 @@ mod cost;
 mod custom;
 mod decisions;
 mod derived_subqueries;
+mod distances;
 mod distribution;
 mod early_subqueries;
 mod equalities;
@@ -64,6 +65,7 @@ mod postpone;
 mod prefix;
 mod pruning;
 mod pull_up;
+mod query_vectors;
 mod rescan;
 mod rewrite;
 mod row_ids;
@@ -78,6 +80,7 @@ mod subquery;
 mod subquery_bounds;
 mod subquery_conditions;
 mod tree_scan;
+mod vector_search;
 mod way_out;
 
 use std::cell::RefCell;
@@ -137,6 +140,8 @@ pub(crate) struct Planner<'a> {
     combines_rows: bool,
     /// The statement has a locking clause.
     locks_rows: bool,
+    /// The statement reads a table that has a vector index.
+    reads_vector_table: bool,
     /// The columns of the partitions and children that scans may read.
     members: tree_scan::Members,
     /// The descendants that it may reach.
@@ -193,6 +198,7 @@ impl Planner<'_> {
         }
         if let Rel::Scan { table, cols, .. } = rel {
             self.add_statistics_objects(table, cols);
+            self.reads_vector_table |= vector_search::has_vector_index(table);
         }
         self.has_barriers |= matches!(rel, Rel::Barrier { .. });
         self.locks_rows |= matches!(rel, Rel::LockRows { .. });
@@ -305,6 +311,7 @@ fn apply_rules(
         queues: HashSet::default(),
         combines_rows: false,
         locks_rows: false,
+        reads_vector_table: false,
         members: HashMap::default(),
         partitions: Choice::default(),
         has_effects: false,

@@ -16,6 +16,7 @@ use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use super::partition_choice::{Chooser, Site};
 use super::pruning::Pruner;
+use super::vector_search::has_vector_index;
 use super::{Planner, filtered};
 use crate::logical::{ColId, ColMeta, Rel, SpecialIndex, expr_cols, is_leakproof, volatile};
 use crate::plan::{PartitionLookup, PlanKind, SortKey};
@@ -36,6 +37,7 @@ impl Planner<'_> {
             }
             let own: Vec<ColId> = (start..self.cols.len() as ColId).collect();
             self.add_statistics_objects(&member, &own);
+            self.reads_vector_table |= has_vector_index(&member);
             self.members.insert((*first, member.id), own);
             if self.special_indexes.iter().any(|known| known.table == member.id) {
                 continue;
@@ -97,12 +99,13 @@ impl Lowering<'_, '_> {
         };
         let out: Vec<ColId> = cols.iter().copied().filter(|id| needed.contains(id)).collect();
         // A sort key that can fail must not see the rows that a node above removes.
-        let is_safe = request.limit.is_some() || request.order.iter().all(|key| is_leakproof(&key.expr));
+        let is_limited = request.limit.is_some() || request.nearest.is_some();
+        let is_safe = is_limited || request.order.iter().all(|key| is_leakproof(&key.expr));
         let request = if is_safe { request } else { Request::default() };
         let (mut found, mut lookup) = (Vec::new(), self.partition_lookup(tree, cols, conds)?);
         let tables = self.planner.tables_to_read(tree, cols, conds);
         // A sort of several tables reads all that they give.
-        let is_read_whole = tables.len() > 1 && !request.order.is_empty() && request.limit.is_none();
+        let is_read_whole = tables.len() > 1 && !request.order.is_empty() && !is_limited;
         // A pin keeps the decisions for the largest table, and applies them to each.
         let (start, positions) = (self.planner.decisions.mark(), self.planner.decisions.positions());
         let mut largest: Option<(u32, f64)> = None;
@@ -132,7 +135,10 @@ impl Lowering<'_, '_> {
             let scan = Rel::Scan { table: table.clone(), cols: own.clone(), skips_locked: *skips_locked };
             let (stored, own_start) = (self.planner.table_rows(&table), self.planner.decisions.mark());
             self.planner.decisions.rewind(positions);
-            let mut lowered = self.scan(&scan, &conds, &below, asked)?;
+            let mut lowered = match asked.nearest {
+                Some(_) => self.lower_for(&filtered(scan.clone(), conds.clone()), &below, asked)?,
+                None => self.scan(&scan, &conds, &below, asked)?,
+            };
             if asked.limit.is_some() && lowered.sorted == order.len() {
                 lowered = self.with_way_out(lowered, &filtered(scan, conds), &below, asked)?;
             }

@@ -81,7 +81,8 @@ impl Lowering<'_, '_> {
             let Some(ties) = expose_keys(self.planner, &mut rel, scan) else { return Ok(None) };
             order.extend(ties);
         }
-        let whole = self.sort(&rel, needed, Request { order: &order, limit: request.limit, rows: None })?;
+        let whole =
+            self.sort(&rel, needed, Request { order: &order, limit: request.limit, ..Request::default() })?;
         let whole = Subplan { sorted: early.sorted, ..whole };
         let tries_whole = (self.planner.settings.sort || order.is_empty())
             && whole.plan.leading_scan().is_some_and(|own| own.table.id == table && own.is_guess());

@@ -48,6 +48,10 @@ impl Fingerprint {
             match &plan.kind {
                 PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => self.add_scan(scan),
                 PlanKind::WayOut(plans) => self.add_plan(&plans.whole),
+                PlanKind::VectorSearch(search) => {
+                    self.add(index_signature(&search.table, search.index));
+                    self.add_plan(&search.exact);
+                }
                 PlanKind::ByRow { plans, .. } => plans.iter().for_each(|own| self.add_plan(&own.plan)),
                 _ => {}
             }
@@ -90,6 +94,7 @@ fn node(plan: &Plan) -> Option<(u8, u64)> {
         Merge { table, .. } => (27, u64::from(table.id.0)),
         Delete { table, .. } => (28, u64::from(table.id.0)),
         ByRow { .. } => (29, 0),
+        VectorSearch(_) => (30, 0),
     })
 }
 

@@ -130,14 +130,15 @@ fn inputs(plan: &mut Plan) -> Vec<(&mut Plan, Reading)> {
     use Reading::{AsRead, InAdvance, MayStop, ToEnd};
     let if_presorted = |is_presorted: bool| if is_presorted { AsRead } else { ToEnd };
     match &mut plan.kind {
-        // A plan with a way out is pure.
+        // A plan with a way out is pure, and so is a vector search.
         K::Values(_)
         | K::Scan(_)
         | K::VirtualScan(..)
         | K::FunctionScan { .. }
         | K::WorkScan(_)
         | K::CteScan(_)
-        | K::WayOut(_) => Vec::new(),
+        | K::WayOut(_)
+        | K::VectorSearch(_) => Vec::new(),
         K::Filter { input, .. }
         | K::Project { input, .. }
         | K::ProjectSet { input, .. }
@@ -204,6 +205,9 @@ pub(super) fn exprs(plan: &Plan) -> Vec<&Expr> {
     match &plan.kind {
         K::Values(rows) => rows.iter().flatten().collect(),
         K::Scan(scan) => scan.filter.iter().collect(),
+        K::VectorSearch(search) => {
+            search.bounds.iter().map(|bound| &bound.condition).chain(&search.filter).collect()
+        }
         K::FunctionScan { calls, .. } => calls.iter().flat_map(|call| &call.1).collect(),
         K::ProjectSet { calls, .. } => calls.iter().flat_map(|call| &call.1).collect(),
         K::Filter { condition, .. } => vec![condition],

@@ -136,6 +136,7 @@ impl Query {
                     add_reads(scan, &mut reads)
                 }
                 PlanKind::WayOut(plans) => pending.push(&plans.whole),
+                PlanKind::VectorSearch(search) => pending.push(&search.exact),
                 _ => {}
             }
             pending.extend(plan.inputs());

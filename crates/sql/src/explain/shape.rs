@@ -17,7 +17,7 @@ use crate::stack::with_stack;
 /// Longer labels are cut. One that names a column twice can double at each level of a query.
 const LABEL_BYTES_MAX: usize = 8 << 10;
 
-/// The relationship of the second plan of a way out.
+/// The relationship of the second plan of a way out, or of a vector search.
 pub(super) const OTHERWISE: &str = "Otherwise";
 
 /// A value of a node's property.
@@ -78,7 +78,7 @@ pub(super) fn query(query: &Query, verbose: bool) -> ExplainNode<'_> {
         collect(&cte.plan, &mut tables);
     }
     let ctes = query.ctes.iter().map(|cte| cte.name.as_str()).enumerate().collect();
-    let mut shape = Shape { ctes, verbose, tables, subplans: RefCell::default() };
+    let mut shape = Shape { ctes, verbose, tables, subplans: RefCell::default(), searches: Vec::new() };
     let mut root = shape.node(&query.root);
     shape.initial(&query.ctes.iter().map(|cte| &**cte).collect::<Vec<_>>(), &mut root);
     root
@@ -91,6 +91,9 @@ fn collect(plan: &Plan, tables: &mut BTreeMap<DescriptorId, String>) {
         match &plan.kind {
             PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => {
                 tables.insert(scan.table.id, scan.table.name.clone());
+            }
+            PlanKind::VectorSearch(search) => {
+                tables.insert(search.table.id, search.table.name.clone());
             }
             PlanKind::VirtualScan(table, _) => {
                 tables.insert(table.id, table.name.clone());
@@ -108,6 +111,8 @@ struct Shape<'p> {
     tables: BTreeMap<DescriptorId, String>,
     /// Names of subqueries by the address of their plans, in the order in which they are met.
     subplans: RefCell<BTreeMap<usize, String>>,
+    /// The vector searches so far. The scans of their work tables are shown as those of their indexes.
+    searches: Vec<&'p VectorSearch>,
 }
 
 fn width(plan: &Plan) -> u32 {
@@ -167,6 +172,7 @@ impl<'p> Shape<'p> {
             | PlanKind::With { input, .. }
             | PlanKind::LockRows { input, .. } => self.labels(input),
             PlanKind::WayOut(plans) => self.labels(&plans.early),
+            PlanKind::VectorSearch(search) => self.labels(&search.approximate),
             PlanKind::Project { input, exprs } => {
                 let labels = self.labels(input);
                 exprs.iter().map(|expr| self.over(expr, &labels)).collect()
@@ -336,6 +342,7 @@ impl<'p> Shape<'p> {
                 self.window(plan, input, partition_by, order_by, flow)
             }
             PlanKind::WayOut(plans) => self.way_out(plan, plans),
+            PlanKind::VectorSearch(search) => self.vector_search(plan, search),
             PlanKind::NestedLoopJoin { left, right, kind, on } => {
                 let mut shown = self.join(plan, "Nested Loop", *kind, left, right);
                 if let Some(on) = on {
@@ -366,7 +373,10 @@ impl<'p> Shape<'p> {
                 shown.children.push(Child { relationship: "Inner", subplan: None, node });
                 shown
             }
-            PlanKind::WorkScan(_) => self.shown(plan, "WorkTable Scan"),
+            PlanKind::WorkScan(id) => match self.searches.iter().rfind(|search| search.work_table == *id) {
+                Some(search) => self.candidates(plan, search),
+                None => self.shown(plan, "WorkTable Scan"),
+            },
             PlanKind::CteScan(at) => {
                 let mut shown = self.shown(plan, "CTE Scan");
                 let name = self.ctes.get(at).copied().unwrap_or("?");

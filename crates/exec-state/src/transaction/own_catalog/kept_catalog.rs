@@ -200,8 +200,7 @@ impl Tx {
         }
         let is_in_present = self.txn.has_left_snapshot();
         let nodes = if query.writes { query.nodes() } else { Vec::new() };
-        let reads_rows = !is_in_present
-            && nodes.iter().any(|node| matches!(node.kind, PlanKind::Scan(_) | PlanKind::LookupJoin { .. }));
+        let reads_rows = !is_in_present && nodes.iter().any(|node| node.reads_table());
         let mut changed = Vec::new();
         for table in self.tables_of(query) {
             let writers =

@@ -51,8 +51,10 @@ pub(super) struct LongScan {
 
 impl Striping {
     pub fn of(request: &ScanRequest) -> Striping {
-        let reads_columns =
-            request.program.as_ref().is_some_and(|it| !matches!(it.output, Output::Sample(_) | Output::Estimates(_)));
+        let reads_columns = request
+            .program
+            .as_ref()
+            .is_some_and(|it| !matches!(it.output, Output::Sample(_) | Output::Estimates(_)));
         let is_plain = !request.reverse && request.read.lock.is_none();
         if reads_columns && is_plain { Striping::Unknown } else { Striping::Never }
     }

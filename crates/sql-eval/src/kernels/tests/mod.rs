@@ -143,7 +143,11 @@ fn by_definition(program: &Program, rows: &[Row]) -> Result<Vec<Vec<Datum>>> {
     let (exprs, calls) = match &program.output {
         Output::Rows(exprs) => (exprs, None),
         Output::Partial { group_by, aggregates } => (group_by, Some(aggregates)),
-        Output::Joined(_) | Output::Colocated(_) | Output::Sample(_) | Output::Estimates(_) | Output::Top(..) => {
+        Output::Joined(_)
+        | Output::Colocated(_)
+        | Output::Sample(_)
+        | Output::Estimates(_)
+        | Output::Top(..) => {
             unreachable!("no random program has this output")
         }
     };
