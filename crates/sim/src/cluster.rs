@@ -238,6 +238,7 @@ impl Cluster {
 
     /// Starts a node, unless it is running.
     pub fn start(&mut self, node: Host) {
+        let is_alone = self.machines.len() == 1;
         let machine = &mut self.machines[node];
         machine.start_at = None;
         if machine.process.is_some() {
@@ -260,6 +261,9 @@ impl Cluster {
             config(&self.temp_dir.join(NODES[node]), self.settings, &self.bucket, &self.webhook),
             self.journal.clone(),
         );
+        if is_alone {
+            (config.join, config.bootstrap_expect) = (Vec::new(), Some(1));
+        }
         if self.settings.has_regions {
             config.locality = crate::regions::locality(node);
         }

@@ -234,6 +234,22 @@ impl Plan {
         Ok(Plan { dice, kinds, gap_max, length, next: time::now(), active: Vec::new(), resting: Vec::new() })
     }
 
+    /// A plan for work that must go on between its faults: they are short, and come one at a time. It has those of
+    /// these kinds that `--faults` names, or else all of them.
+    ///
+    /// # Errors
+    /// As [`Plan::new`].
+    pub fn brief(dice: Dice, options: &Options, kinds: &[&str]) -> Result<Plan, String> {
+        let plan = Plan::new(dice, options)?;
+        let is_named = |name: &str| options.faults.is_empty() || options.faults.iter().any(|it| it == name);
+        let kinds = all_kinds().filter(|(name, _)| kinds.contains(name) && is_named(name)).collect();
+        let rng = &plan.dice.rng;
+        let gap_max = options.fault_gap.unwrap_or([8_000, 30_000][rng.below(2) as usize]);
+        let length = plan.length.or(Some(Duration::from_millis([200, 1_500][rng.below(2) as usize])));
+        let next = time::now() + Duration::from_millis(rng.below(gap_max));
+        Ok(Plan { kinds, gap_max, length, next, ..plan })
+    }
+
     /// The names of the kinds.
     pub fn kinds(&self) -> String {
         let names: Vec<&str> = self.kinds.iter().map(|(name, _)| *name).collect();

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::fmt;
 use std::hash::{DefaultHasher, Hasher};
+use std::rc::Rc;
 
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
@@ -12,18 +13,28 @@ use crate::time;
 
 /// The events of a run.
 #[derive(Default)]
-pub struct Journal(RefCell<Vec<String>>);
+pub struct Journal {
+    lines: Rc<RefCell<Vec<String>>>,
+    /// Stands before each subject.
+    prefix: String,
+}
 
 impl Journal {
+    /// The same journal, for the events of one of several clusters.
+    pub fn of_site(&self, name: &str) -> Journal {
+        Journal { lines: self.lines.clone(), prefix: format!("{name} ") }
+    }
+
     /// Adds an event with the current time. `subject` is a node or a client.
     pub fn note(&self, subject: &str, event: impl fmt::Display) {
-        self.0.borrow_mut().push(format!("{:>9.3}  {subject:<6} {event}", time::now().as_secs_f64()));
+        let (now, prefix) = (time::now().as_secs_f64(), &self.prefix);
+        self.lines.borrow_mut().push(format!("{now:>9.3}  {prefix}{subject:<6} {event}"));
     }
 
     /// Prints all events.
     pub fn print(&self) {
         println!("  seconds         event");
-        for line in &*self.0.borrow() {
+        for line in &*self.lines.borrow() {
             println!("{line}");
         }
     }
@@ -32,7 +43,7 @@ impl Journal {
     pub fn digest(&self) -> u64 {
         // This hasher has fixed keys.
         let mut hasher = DefaultHasher::new();
-        for line in &*self.0.borrow() {
+        for line in &*self.lines.borrow() {
             hasher.write(line.as_bytes());
         }
         hasher.finish()

@@ -31,6 +31,7 @@ mod record_collection;
 mod regions;
 mod scale;
 mod session;
+mod standby;
 mod sweeps;
 mod thresholds;
 mod time;
@@ -79,6 +80,9 @@ struct Options {
     /// Use only these workloads, such as `bank,ddl`. By default, the seed chooses one or two.
     #[arg(long, value_delimiter = ',')]
     workloads: Vec<String>,
+    /// What the operator of the workload `standby` does, such as `switchover,failover`. By default, the seed chooses.
+    #[arg(long, value_delimiter = ',', requires = "workloads")]
+    changes: Vec<standby::Change>,
     /// Run only the check of progress, under this fault, such as `closed-port`.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["faults", "workloads"])]
     outage: Option<String>,
@@ -150,6 +154,11 @@ impl Options {
             || self.record_collection
             || self.outage.is_some()
             || self.scale.is_some()
+            || self.has_two_clusters()
+    }
+
+    fn has_two_clusters(&self) -> bool {
+        self.workloads.iter().any(|name| name == standby::NAME)
     }
 }
 
@@ -235,6 +244,7 @@ fn main() -> ExitCode {
     }
     let outcome = match options.scale {
         Some(nodes) => scale::run(nodes as usize, options.seed),
+        None if options.has_two_clusters() => standby::run(&options, &journal),
         None => world::run(&options, &journal),
     };
     let outcome = match outcome {

@@ -182,7 +182,7 @@ pub fn choose(
 ) -> Result<Vec<(&'static str, Box<dyn Workload>)>, String> {
     let (only, original) = (&options.workloads[..], options.original);
     let kinds = || KINDS.iter().copied().chain(BESIDE.iter().map(|(name, _, make)| (*name, *make)));
-    let known: Vec<&str> = kinds().map(|(name, _)| name).chain([BACKUP]).collect();
+    let known: Vec<&str> = kinds().map(|(name, _)| name).chain([BACKUP, crate::standby::NAME]).collect();
     if let Some(unknown) = only.iter().find(|name| !known.contains(&name.as_str())) {
         return Err(format!("unknown workload `{unknown}`; the workloads are {}", known.join(", ")));
     }
@@ -219,7 +219,7 @@ fn moment_of(text: &str) -> Result<Timestamp, Failure> {
 }
 
 /// An error that blames the statement, the rows or the program is wrong, unless it is `explained`.
-fn judged<T>(answer: Result<T, Failure>, what: &str, explained: &[&str]) -> Result<T, Failure> {
+pub fn judged<T>(answer: Result<T, Failure>, what: &str, explained: &[&str]) -> Result<T, Failure> {
     let is_wrong = |code: &str| {
         ["0A", "22", "23", "42", "XX"].iter().any(|class| code.starts_with(class))
             && !explained.contains(&code)
@@ -230,12 +230,13 @@ fn judged<T>(answer: Result<T, Failure>, what: &str, explained: &[&str]) -> Resu
     }
 }
 
-async fn ask(session: &Session, sql: &str, explained: &[&str]) -> Result<Rows, Failure> {
+/// Runs a statement, whose error is [`judged`].
+pub async fn ask(session: &Session, sql: &str, explained: &[&str]) -> Result<Rows, Failure> {
     judged(session.ask(sql).await, sql, explained)
 }
 
 /// Waits for a random time below this many milliseconds.
-async fn linger(rng: &Rng, millis_max: u64) {
+pub async fn linger(rng: &Rng, millis_max: u64) {
     tokio::time::sleep(Duration::from_millis(rng.below(millis_max))).await;
 }
 
