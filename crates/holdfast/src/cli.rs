@@ -42,6 +42,9 @@ pub enum Command {
     /// Check backups, without a cluster.
     #[command(subcommand)]
     Backup(crate::backup::BackupCommand),
+    /// Change the roles of a primary cluster and its standby.
+    #[command(subcommand)]
+    Standby(crate::standby::StandbyCommand),
     /// Collect the state of a cluster, check its data, or recover ranges that have lost their quorum.
     #[command(subcommand)]
     Debug(crate::debug::DebugCommand),

@@ -30,6 +30,7 @@ mod repair;
 mod runtime;
 mod spare_threads;
 mod sql;
+mod standby;
 mod start;
 mod systemd;
 mod telemetry;
@@ -72,6 +73,7 @@ fn main() -> ExitCode {
         Command::Node(command) => node::run(command),
         Command::Cert(command) => cert::run(&command),
         Command::Backup(command) => backup::run(command),
+        Command::Standby(command) => standby::run(command),
         Command::Debug(command) => debug::run(command),
         Command::Completions(options) => completions::run(&options),
     };

@@ -7,7 +7,7 @@
 //! The main thread reads and prints. One other thread drives the connection and waits for Ctrl-C.
 
 mod commands;
-mod connect;
+pub mod connect;
 mod describe;
 mod input;
 mod interrupt;

@@ -66,6 +66,11 @@ impl Target {
         }
     }
 
+    /// The target of a URL alone.
+    pub fn of_url(url: &str) -> Target {
+        Target { url: Some(url.to_owned()), ..Target::default() }
+    }
+
     /// The target after `\c` with these arguments. `None` keeps a value.
     pub fn changed(&self, arguments: &[Option<String>]) -> Result<Target> {
         let is_url = |text: &str| {
