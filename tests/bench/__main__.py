@@ -12,7 +12,7 @@ import psycopg
 from harness import Broken
 from harness.postgres import postgres_programs
 
-from . import backups, comparison, counters, headline, keys, page, queries, scaling, schema_changes, sequences, streams
+from . import backups, comparison, counters, headline, keys, page, queries, scaling, schema_changes, sequences, standby, streams
 from .arguments import numbers, positive, program, some_of, two_numbers
 from .report import Report
 from .servers import Failed
@@ -34,6 +34,7 @@ def parse() -> argparse.Namespace:
     add("--streams", action="store_true", help="instead of workloads: the delay of a change stream, and what it costs")
     add("--keys", action="store_true", help="instead of workloads: a block with and without an idempotency key, with 64 clients")
     add("--sequences", action="store_true", help="instead of workloads: inserts with an ordered serial key and with blocks, on three nodes")
+    add("--standby", action="store_true", help="instead of workloads: the cost and the lag of a standby cluster, and the pauses of its changes of role")
     add("--idle-ranges", type=positive, default=100, metavar="N", help="that the idle stream of --streams watches (100)")
     add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling or --streams 16)")
     add("--seconds", type=positive, help="of one run (3; with --headline 5; with --page 30); with --queries of thirty runs (30)")
@@ -60,6 +61,12 @@ def parse() -> argparse.Namespace:
         if any(value != defaults[name] for name, value in vars(options).items() if name not in ("clients", "seconds", "pairs", "rows")):
             parser.error("--sequences takes only --clients, --seconds, --pairs and --rows")
         options.clients = options.clients or [1, 16]
+    if options.standby:
+        taken_by_standby = ("binary", "standby", "clients", "seconds", "pairs", "rows", "nodes")
+        defaults = vars(parser.parse_args([options.binary]))
+        if any(value != defaults[name] for name, value in vars(options).items() if name not in taken_by_standby):
+            parser.error("--standby takes only --clients, --seconds, --pairs, --rows and --nodes")
+        options.clients, options.seconds = options.clients or [1, 16], options.seconds or standby.SECONDS
     if options.page:
         taken = ("page", "parts", "pgvector", "postgres", "clients", "seconds", "pairs", "rows")
         defaults = vars(parser.parse_args([options.binary]))
@@ -105,7 +112,7 @@ def parse() -> argparse.Namespace:
         parser.error("--keys takes only --clients, --seconds, --pairs, --rows, --nodes and --follower")
     if not shutil.which("pgbench"):
         parser.error("pgbench is not installed")
-    if not (options.scaling or options.against or options.keys or options.sequences) and "postgres" in (options.schema_changes or ["postgres"]):
+    if not (options.scaling or options.against or options.keys or options.sequences or options.standby) and "postgres" in (options.schema_changes or ["postgres"]):
         if not (options.postgres and (options.postgres / "initdb").exists()):
             parser.error("PostgreSQL's server is not installed, or --postgres does not name its programs")
         options.postgres = options.postgres.resolve()
@@ -126,6 +133,9 @@ def main() -> int:
             return 0
         if options.backups:
             backups.run(options)
+            return 0
+        if options.standby:
+            standby.run(options)
             return 0
         if options.schema_changes:
             schema_changes.run(options)

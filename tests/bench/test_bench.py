@@ -198,6 +198,13 @@ def test_sequences():
     assert calls["insert, near"] == 0 and calls["insert, far"] == 1 and 0 < calls["copy, far"] < 0.1
 
 
+@pytest.mark.long
+def test_a_standby():
+    assert [row[0] for row in bench("--standby --clients 2")] == [
+        "TPC-B with the schedule, beside itself without", "lag at p99, TPC-B with 2 clients", "pause of a switchover",
+        "pause of a failover that begins at once"]
+
+
 class Database(Server):
     """A database of the tests' shared node."""
 
