@@ -240,6 +240,35 @@ def test_the_job_makes_the_schedule_and_shows_no_secret(chart, start, certs, moc
 
 
 @pytest.mark.long
+def test_the_job_sets_up_a_standby_and_changes_no_role_later(run, chart, start, tmp_path):
+    secret = {"east": "nodelocal://1/east\n", "west": "nodelocal://1/west", "passphrase": "Hush'\n"}
+    east, west = (start(flags=["--external-io-dir", str(tmp_path / "external")]) for _ in range(2))
+
+    def upgrade(node, role):
+        names = "standby.site=east" if node is east else "standby.site=west,standby.otherSite=east"
+        rendered = chart("tls.enabled=false", "standby.secretName=sites", f"standby.role={role}", names)
+        [container] = rendered[JOB]["spec"]["template"]["spec"]["containers"]
+        env = {entry["name"]: entry["value"] if "value" in entry else secret[entry["valueFrom"]["secretKeyRef"]["key"]] for entry in container["env"]}
+        status, said = holdfast(*container["args"], env=env | {"HOLDFAST_SQL_ADDR": node.sql_addr})
+        assert "Hush" not in said
+        return status
+
+    def states():
+        return [node.sql("SELECT state FROM holdfast_standby")[0][0] for node in (east, west)]
+
+    east.sql("CREATE TABLE t ()")
+    assert upgrade(east, "primary") == upgrade(east, "primary") == 0
+    eventually(lambda: east.sql("SELECT FROM holdfast_schedules WHERE moment IS NOT NULL"))
+    assert upgrade(west, "standby") == upgrade(west, "standby") == 0
+    eventually(lambda: states() == ["primary", "following"])
+    assert holdfast("standby", "switch", east.url(), west.url(), "--into", "external://west")[0] == 0
+    assert upgrade(east, "primary") == upgrade(west, "standby") == 1
+    assert upgrade(east, "standby") == upgrade(west, "primary") == 0
+    assert states() == ["following", "primary"] and [len(node.sql("SHOW SCHEDULES")) for node in (east, west)] == [0, 1]
+    assert "must differ" in run("helm", "template", CHART, "--set", "standby.secretName=sites,standby.site=west").stderr
+
+
+@pytest.mark.long
 def test_the_compatibility_reaches_the_nodes(chart):
     assert "--compatibility=postgresql-18" in pod(chart("compatibility=postgresql-18"))["containers"][0]["args"]
     assert not any("--compatibility" in argument for argument in pod(chart())["containers"][0]["args"])

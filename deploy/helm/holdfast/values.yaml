@@ -49,6 +49,17 @@ backup:
   fullBackup: "@daily"    # or always
   retention: 14 days    # empty: nothing is deleted
 
+# A primary cluster and its standby, with one installation at each site.
+standby:
+  # A Secret with the entry `passphrase`, and one with the URL of each site's backups, under the name of that site.
+  secretName: ""
+  site: east
+  otherSite: west
+  # What this cluster is now: primary or standby. Change it after a switchover; the chart switches nothing.
+  role: primary
+  # How far a standby stays behind, such as 1h.
+  delay: ""
+
 # The directory of nodelocal:// URLs. Backups to a bucket need none.
 externalIo:
   # Such as /data/external, on the volume of each node. Empty: none.

@@ -1,8 +1,11 @@
 {{- $backup := .Values.backup | default dict -}}
-{{- if and $backup.secretName (gt (int .Values.replicas) 0) -}}
+{{- $standby := .Values.standby | default dict -}}
+{{- if and (or $backup.secretName $standby.secretName) (gt (int .Values.replicas) 0) -}}
 {{- /* `helm upgrade --reuse-values` does not add the defaults of a newer chart. */ -}}
 {{- $backup = mergeOverwrite (dict "encrypted" true "recurring" "@every 10s" "fullBackup" "@daily" "retention" "14 days") (deepCopy $backup) -}}
-# Creates or replaces the schedule of backups. If nothing has changed, the chain of backups continues.
+{{- $standby = mergeOverwrite (dict "site" "east" "otherSite" "west" "role" "primary") (deepCopy $standby) -}}
+{{- if eq $standby.site $standby.otherSite }}{{ fail "standby.site and standby.otherSite must differ" }}{{ end -}}
+# Creates or replaces the schedule of backups, and what a standby needs. If nothing has changed, the chains continue.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -50,6 +53,26 @@ spec:
         # The shell quotes the values of the variables, so no argument has a secret.
         args:
         - sql
+        {{- if $standby.secretName }}
+        - --execute
+        - |
+          \getenv own STANDBY_OWN_URL
+          \getenv other STANDBY_OTHER_URL
+          \getenv key STANDBY_PASSPHRASE
+          \getenv delay STANDBY_DELAY
+          CREATE OR REPLACE EXTERNAL CONNECTION "{{ $standby.site }}" AS :'own';
+          CREATE OR REPLACE EXTERNAL CONNECTION "{{ $standby.otherSite }}" AS :'other';
+          {{- /* Neither statement changes the role of a cluster that has data. */}}
+          {{- if eq $standby.role "primary" }}
+          CREATE SCHEDULE IF NOT EXISTS standby FOR BACKUP INTO 'external://{{ $standby.site }}'
+            WITH standby, encryption_passphrase = (rtrim(:'key', E'\r\n'))
+            RECURRING '@every 1s' WITH SCHEDULE OPTIONS retention = '2 days';
+          {{- else }}
+          ALTER CLUSTER FOLLOW 'external://{{ $standby.otherSite }}'
+            WITH encryption_passphrase = (rtrim(:'key', E'\r\n')){{ if $standby.delay }}, delay = :'delay'{{ end }};
+          {{- end }}
+        {{- end }}
+        {{- if $backup.secretName }}
         - --execute
         - |
           \getenv url BACKUP_URL
@@ -63,6 +86,7 @@ spec:
           {{- if $backup.encrypted }}, encryption_passphrase = (rtrim(:'passphrase', E'\r\n')){{ end }}
             RECURRING :'recurring' FULL BACKUP {{ if eq (lower $backup.fullBackup) "always" }}ALWAYS{{ else }}:'full'{{ end }}
           {{- if $backup.retention }} WITH SCHEDULE OPTIONS retention = :'retention'{{ end }};
+        {{- end }}
         env:
         - name: HOLDFAST_SQL_ADDR
           value: holdfast:5433
@@ -70,6 +94,18 @@ spec:
         - name: HOLDFAST_CERTS_DIR
           value: /certs
         {{- end }}
+        {{- if $standby.secretName }}
+        - name: STANDBY_DELAY
+          value: {{ $standby.delay | default "" | quote }}
+        {{- range $name, $key := dict "OWN_URL" $standby.site "OTHER_URL" $standby.otherSite "PASSPHRASE" "passphrase" }}
+        - name: STANDBY_{{ $name }}
+          valueFrom:
+            secretKeyRef:
+              name: {{ quote $standby.secretName }}
+              key: {{ quote $key }}
+        {{- end }}
+        {{- end }}
+        {{- if $backup.secretName }}
         - name: BACKUP_RECURRING
           value: {{ quote $backup.recurring }}
         - name: BACKUP_FULL
@@ -87,6 +123,7 @@ spec:
             secretKeyRef:
               name: {{ quote $backup.secretName }}
               key: passphrase
+        {{- end }}
         {{- end }}
         resources:
           requests:

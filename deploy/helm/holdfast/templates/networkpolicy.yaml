@@ -27,7 +27,7 @@ spec:
     from:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- if (.Values.backup).secretName }}
+  {{- if or (.Values.backup).secretName (.Values.standby).secretName }}
   - ports:
     - port: sql
     from:
