@@ -162,6 +162,10 @@ STORAGE = [
         "garbage collection held back": "max(holdfast_jobs_protected_age_seconds)",
     }),
     Panel("Backup traffic", "Bps", "Files of backups. Restores and checks read them.", {"{{direction}}": total("holdfast_backup_bytes_total", "direction")}),
+    Panel("Lag of the standby", "s", "The age of the primary's state that a standby shows. Both lines are 0 at a primary.", {
+        "lag": "max(holdfast_standby_lag_seconds)",
+        "delay": "max(holdfast_standby_delay_seconds)",
+    }),
     Panel("Age of expired rows", "s", "Rows that row TTL has not deleted yet. The age grows between two jobs.", {
         "oldest": "max(holdfast_row_ttl_oldest_expired_age_seconds)",
         "overdue": "max(holdfast_row_ttl_overdue_seconds)",

@@ -323,6 +323,40 @@ spec:
           annotations:
             summary: "The backups of {{ $value }} schedule(s) have failed their check."
             runbook_url: docs/operate/runbooks/backup.md
+    # Each node reports the role of the whole cluster.
+    - name: holdfast-standby
+      rules:
+        - alert: HoldfastStandbyBehind
+          expr: max by (namespace, job) (holdfast_standby_lag_seconds - holdfast_standby_delay_seconds) > 60
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: "The standby is {{ $value | humanizeDuration }} further behind than it should be."
+            runbook_url: docs/operate/runbooks/standby.md
+        - alert: HoldfastStandbyStopped
+          expr: max by (namespace, job) (holdfast_standby_stopped) > 0
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: "The standby is paused, or cannot go on after an error."
+            runbook_url: docs/operate/runbooks/standby.md
+        - alert: HoldfastStandbyDiffers
+          expr: max by (namespace, job) (holdfast_standby_differs) > 0
+          labels:
+            severity: critical
+          annotations:
+            summary: "The rows of the standby differ from the backups of its primary."
+            runbook_url: docs/operate/runbooks/standby.md
+        - alert: HoldfastClusterDemoted
+          expr: max by (namespace, job, state) (holdfast_standby_state{state=~"demoted|replaced"}) > 0
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: "The cluster is {{ $labels.state }}: it takes no writes, and follows no primary."
+            runbook_url: docs/operate/runbooks/standby.md
     - name: holdfast-row-ttl
       rules:
         - alert: HoldfastRowTtlOverdue
