@@ -58,7 +58,8 @@ impl std::fmt::Debug for SwitchOptions {
 pub fn run(StandbyCommand::Switch(options): StandbyCommand) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
-        let (old, new) = (Site::connect("OLD", &options.old).await?, Site::connect("NEW", &options.new).await?);
+        let (old, new) =
+            (Site::connect("OLD", &options.old).await?, Site::connect("NEW", &options.new).await?);
         Switch { old, new, into: literal(&options.into) }.run().await
     })
 }
@@ -91,7 +92,11 @@ impl Switch {
             base::outln!("OLD takes no writes since {demoted_at}");
         }
         if first <= Step::Promote {
-            let promote = format!("ALTER CLUSTER PROMOTE INTO {} WITH demoted_at = {}", self.into, literal(&demoted_at));
+            let promote = format!(
+                "ALTER CLUSTER PROMOTE INTO {} WITH demoted_at = {}",
+                self.into,
+                literal(&demoted_at)
+            );
             self.new.run(&promote).await.context(
                 "perhaps neither cluster takes writes: run the command again, or ALTER CLUSTER PROMOTE in OLD to undo it",
             )?;
@@ -112,7 +117,8 @@ impl Switch {
             new.version
         );
         ensure!(!new.has_delay, "NEW has a delay: remove it with ALTER CLUSTER FOLLOW");
-        let slots = self.old.rows::<1>("SELECT slot_name FROM pg_catalog.pg_replication_slots ORDER BY 1").await?;
+        let slots =
+            self.old.rows::<1>("SELECT slot_name FROM pg_catalog.pg_replication_slots ORDER BY 1").await?;
         ensure!(
             slots.is_empty(),
             "a standby can have no replication slots: drop {} in OLD",
@@ -123,7 +129,8 @@ impl Switch {
         }
         // So the writers do not wait for a backlog.
         let [now] = only(self.old.rows("SELECT pg_catalog.now()").await?)?;
-        let reached = format!("SELECT state FROM pg_catalog.holdfast_standby WHERE source_time >= {}", literal(&now));
+        let reached =
+            format!("SELECT state FROM pg_catalog.holdfast_standby WHERE source_time >= {}", literal(&now));
         let deadline = Instant::now() + CATCHES_UP_WITHIN;
         while self.new.rows::<1>(&reached).await?.is_empty() && Instant::now() < deadline {
             sleep(POLL_EVERY).await;
@@ -161,7 +168,9 @@ fn first_step(old: &Status, new: &Status) -> Result<Step> {
         ("demoted" | "replaced", "primary") if new_is_of_old => Step::Follow,
         ("following", "primary") if old_is_of_new => Step::Nothing,
         (_, "following" | "promoting") if !new_is_of_old => bail!("NEW is the standby of another cluster"),
-        (old, new) => bail!("OLD must be a primary, and NEW must follow it, but their states are `{old}` and `{new}`"),
+        (old, new) => {
+            bail!("OLD must be a primary, and NEW must follow it, but their states are `{old}` and `{new}`")
+        }
     })
 }
 
@@ -187,7 +196,10 @@ impl Site {
     async fn connect(name: &'static str, url: &str) -> Result<Site> {
         // The driver's error could show a part of the password, and an empty URL would mean the local node.
         if !import::Url::parse(url).is_ok_and(|url| !import::place(&url.config).is_empty()) {
-            return Err(WrongOption(format!("{name} must be a URL such as postgres://root@host:5433/holdfast")).into());
+            return Err(WrongOption(format!(
+                "{name} must be a URL such as postgres://root@host:5433/holdfast"
+            ))
+            .into());
         }
         let client = connect(Target::of_url(url)).await.context(name)?.client;
         let site = Site { name, client };
@@ -199,7 +211,8 @@ impl Site {
     }
 
     async fn status(&self) -> Result<Status> {
-        let [state, cluster, source, version, has_delay, demoted_at, problem] = only(self.rows(STATUS).await?)?;
+        let [state, cluster, source, version, has_delay, demoted_at, problem] =
+            only(self.rows(STATUS).await?)?;
         Ok(Status { state, cluster, source, version, has_delay: has_delay == "t", demoted_at, problem })
     }
 
@@ -261,7 +274,13 @@ mod tests {
 
     #[test]
     fn no_primary_is_demoted_for_a_cluster_that_cannot_replace_it() {
-        for new in [["following", "third"], ["loading", "old"], ["promoting", "old"], ["primary", "old"], ["primary", ""]] {
+        for new in [
+            ["following", "third"],
+            ["loading", "old"],
+            ["promoting", "old"],
+            ["primary", "old"],
+            ["primary", ""],
+        ] {
             assert_eq!(step(["primary", ""], new), None, "{new:?}");
         }
         assert_eq!(step(["following", "third"], ["primary", "old"]), None);

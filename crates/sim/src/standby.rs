@@ -121,7 +121,8 @@ impl Drill<'_> {
         // The clock of another node may be ahead.
         self.sites.wait(self.sites.max_offset())?;
         let now = self.sites.ask(self.primary, "SELECT now()")?.concat().concat();
-        let sql = format!("SELECT 1 FROM holdfast_standby WHERE state = 'following' AND source_time >= '{now}'");
+        let sql =
+            format!("SELECT 1 FROM holdfast_standby WHERE state = 'following' AND source_time >= '{now}'");
         self.sites.await_row(self.standby(), &sql)
     }
 

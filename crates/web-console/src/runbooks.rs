@@ -37,6 +37,8 @@ const RUNBOOKS: &[(&str, &str)] = runbooks![
     "sick-node",
     "slow-disk",
     "slow-statements",
+    "standby",
+    "standby-drill",
     "streams",
     "under-replicated",
     "unknown-commits",

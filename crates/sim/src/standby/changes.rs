@@ -64,7 +64,8 @@ impl Drill<'_> {
 
     /// Makes the empty cluster of the other site a standby.
     pub(super) fn follow_anew(&mut self) -> Result<(), String> {
-        self.sites.await_row(self.primary, "SELECT 1 FROM holdfast_schedules WHERE restorable_until IS NOT NULL")?;
+        self.sites
+            .await_row(self.primary, "SELECT 1 FROM holdfast_schedules WHERE restorable_until IS NOT NULL")?;
         let follow = format!("ALTER CLUSTER FOLLOW {} WITH {PASSPHRASE}", url(self.primary));
         self.sites.ask(self.standby(), &follow)?;
         self.sites.await_row(self.standby(), "SELECT 1 FROM holdfast_standby WHERE state = 'following'")
@@ -133,7 +134,9 @@ impl Drill<'_> {
         }
         match self.try_to_follow()? {
             true if lost.is_empty() => Ok(()),
-            true => Err(format!("the old primary follows, although only it has the transfers {lost:?} (SB8)")),
+            true => {
+                Err(format!("the old primary follows, although only it has the transfers {lost:?} (SB8)"))
+            }
             false => {
                 self.sites.replace(old)?;
                 self.follow_anew()

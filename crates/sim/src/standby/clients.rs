@@ -43,7 +43,12 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// Connects to this node, or to a random one.
-    pub async fn open(&self, client: &'static str, node: Option<Host>, rng: &Rng) -> Result<Session, Failure> {
+    pub async fn open(
+        &self,
+        client: &'static str,
+        node: Option<Host>,
+        rng: &Rng,
+    ) -> Result<Session, Failure> {
         let node = node.unwrap_or_else(|| rng.below(self.nodes as u64) as usize);
         let session = Session::open(client, &self.network, node, rng.child(), self.journal.clone()).await;
         session.ok_or(Failure::Silence)

@@ -131,8 +131,15 @@ impl<'a> Sites<'a> {
         let network = Network::new(hosts, self.latency_max, rng.child());
         let journal = Rc::new(self.journal.of_site(NAMES[at]));
         let temp_dir = self.temp_dir.join(format!("{}-{}", NAMES[at], time::now().as_millis()));
-        let mut cluster =
-            Cluster::new(network.clone(), self.bucket.clone(), journal.clone(), &temp_dir, rng, nodes, settings);
+        let mut cluster = Cluster::new(
+            network.clone(),
+            self.bucket.clone(),
+            journal.clone(),
+            &temp_dir,
+            rng,
+            nodes,
+            settings,
+        );
         // No rule bounds the difference between the clocks of two clusters.
         let site_ahead: i64 = [0, 700_000_000, -700_000_000][rng.below(3) as usize];
         for node in 0..nodes {
@@ -183,7 +190,8 @@ impl<'a> Sites<'a> {
     }
 
     pub fn start_clients(&mut self) {
-        let clients = [("c1", Work::Transfer), ("c2", Work::Transfer), ("ddl", Work::Migrate), ("read", Work::Compare)];
+        let clients =
+            [("c1", Work::Transfer), ("c2", Work::Transfer), ("ddl", Work::Migrate), ("read", Work::Compare)];
         self.shared.working.set(clients.len());
         for (name, work) in clients {
             self.clients.spawn(self.shared.clone().work(name, work, self.rng.child()));
@@ -276,7 +284,8 @@ impl<'a> Sites<'a> {
     }
 
     pub fn status(&mut self, at: usize) -> Result<Status, String> {
-        let pending = self.begin(at, None, "the status", async |session: &Session| Status::read(session).await);
+        let pending =
+            self.begin(at, None, "the status", async |session: &Session| Status::read(session).await);
         self.finish(pending)
     }
 
@@ -292,7 +301,11 @@ impl<'a> Sites<'a> {
     }
 
     /// Advances the simulation until `look` finds something.
-    pub fn run_until<T>(&mut self, what: &str, mut look: impl FnMut(&Self) -> Option<T>) -> Result<T, String> {
+    pub fn run_until<T>(
+        &mut self,
+        what: &str,
+        mut look: impl FnMut(&Self) -> Option<T>,
+    ) -> Result<T, String> {
         let until = time::now() + WITHIN;
         loop {
             if let Some(found) = look(self) {
