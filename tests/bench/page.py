@@ -25,11 +25,12 @@ import sizing.__main__
 from chaos.faults import FAULTS
 
 from . import (aged, backups, comparison, cpu, distances, large_statements, memory, queries, replica_reads, reports, schema_changes, sequences,
-               shop, tpcc, vectors)
+               shop, tpcc)
 from .headline import TITLES
 from .measure import AFTER_LOAD, Side, alternate, prepare
 from .report import Report, figures, print_heading, print_row
 from .servers import MEMORY_BYTES, Failed, Holdfast, Postgres, Server
+from .vectors import __main__ as vectors
 from .workloads import WORKLOADS, Workload
 
 CLIENTS = [1, 16]
@@ -128,10 +129,11 @@ def backup(options: argparse.Namespace) -> None:
     backups.copies(changed(options, nodes=1), max(1, options.rows // 5000))
 
 
-def vector_search(options: argparse.Namespace) -> None:
+def vector_search(part: str, options: argparse.Namespace) -> None:
     if not options.pgvector:
         raise Failed("this part needs --pgvector")
-    vectors.run(changed(options, postgres=options.pgvector, rows=max(1, options.rows // 10), dimensions=384, pairs=9))
+    rows = max(1, options.rows // 10) if part == "exact" else options.rows
+    vectors.run(vectors.parse([options.binary, f"--postgres={options.pgvector}", f"--parts={part}", f"--rows={rows}"]))
 
 
 def print_gaps(report: list[str]) -> None:
@@ -169,7 +171,7 @@ PARTS: dict[str, Callable[[argparse.Namespace], None]] = {
     "large-1": partial(large, 1),
     "large-3": partial(large, 3),
     "backup": backup,
-    "vectors": vector_search,
+    **{f"vectors-{part}": partial(vector_search, part) for part in vectors.PARTS},
     "failures": failures,
     "schema-changes": partial(schema_changes.under_load, names=list(schema_changes.CHANGES)),
     **{f"capacity-{name}": partial(growing_cluster, name) for name in ("reads", "updates", "tpcc", "tpcc-colocated")},

@@ -15,9 +15,9 @@ from .servers import Failed, Server
 from .workloads import WORKLOADS
 
 
-def bench(arguments):
+def bench(arguments, module="bench"):
     """The rows of its tables."""
-    command = [sys.executable, "-m", "bench", os.environ["HOLDFAST_BIN"], *f"--rows 1000 --pairs 1 --seconds 1 {arguments}".split()]
+    command = [sys.executable, "-m", module, os.environ["HOLDFAST_BIN"], *f"--rows 1000 --pairs 1 --seconds 1 {arguments}".split()]
     done = subprocess.run(command, cwd=pathlib.Path(__file__).parent.parent, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return [line[2:-2].split(" | ") for line in done.stdout.splitlines() if line.startswith("| ")][1:]
@@ -40,7 +40,7 @@ def test_the_headline():
 def test_the_page_keeps_finished_parts_and_mixes_no_conditions(tmp_path):
     parts = f"--page {tmp_path} --clients 2 --parts"
     with pytest.raises(AssertionError, match="needs --pgvector"):
-        bench(f"{parts} vectors,hot-1")
+        bench(f"{parts} vectors-exact,hot-1")
     [finished] = tmp_path.glob("*.md")
     written = finished.stat().st_mtime_ns
     hot, _, *steps = bench(f"{parts} hot-1,large-1")
@@ -203,6 +203,17 @@ def test_a_standby():
     assert [row[0] for row in bench("--standby --clients 2")] == [
         "TPC-B with the schedule, beside itself without", "lag at p99, TPC-B with 2 clients", "pause of a switchover",
         "pause of a failover that begins at once"]
+
+
+@pytest.mark.long
+def test_vectors_of_a_file(tmp_path):
+    import numpy
+
+    numpy.save(tmp_path / "own.npy", numpy.random.default_rng(0).normal(size=(1000, 8)))
+    rows = bench(f"--parts recall,growth --data {tmp_path}/own.npy --distance l2", "bench.vectors")
+    exact = [row for row in rows if "Holdfast, exact" in row]
+    assert len(exact) == 4 and all(row[2:4] == ["10.0", "1.000"] for row in exact if row[0] in ("none", "10 % of the rows"))
+    assert rows[-1][0].startswith("all rows, after")
 
 
 class Database(Server):

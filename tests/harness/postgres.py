@@ -19,6 +19,8 @@ from .waiting import eventually
 
 # It does not run as root.
 USER = "postgres" if os.geteuid() == 0 else None
+# The user postgres may not enter root's cache, and the programs cannot be moved after their installation.
+CACHE = pathlib.Path("/var/cache/holdfast") if USER else None
 SETTINGS = {
     "wal_level": "logical",
     "fsync": "off",
@@ -62,13 +64,16 @@ def postgres_18() -> pathlib.Path:
     for place in filter(None, [os.environ.get("HOLDFAST_POSTGRES_18"), "/usr/lib/postgresql/18/bin", "/usr/pgsql-18/bin"]):
         if pathlib.Path(place, "initdb").exists():
             return pathlib.Path(place)
-    # The user postgres may not enter root's cache, and the programs cannot be moved after their installation.
-    cache = pathlib.Path("/var/cache/holdfast") if USER else None
     try:
-        return conda_forge.install("postgresql-18", ["postgresql=18"], "PostgreSQL 18", cache)
+        return conda_forge.install("postgresql-18", ["postgresql=18"], "PostgreSQL 18", CACHE)
     except (Missing, OSError, subprocess.SubprocessError) as error:
         raise Missing("needs PostgreSQL 18: set HOLDFAST_POSTGRES_18 to the directory of its initdb, "
                       "or put micromamba on the PATH, which then installs it from conda-forge") from error
+
+
+def postgres_with_pgvector() -> pathlib.Path:
+    """The directory of the programs of a PostgreSQL 18 with pgvector, which this installs from conda-forge."""
+    return conda_forge.install("pgvector", ["postgresql=18", "pgvector=0.8"], "PostgreSQL with pgvector", CACHE)
 
 
 def program(name: str) -> pathlib.Path:

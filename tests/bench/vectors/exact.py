@@ -1,22 +1,19 @@
-"""`python -m bench.vectors BINARY --postgres DIR`: exact search of the nearest vectors, beside pgvector without an index."""
+"""The exact search of the nearest vectors, beside pgvector without an index."""
 
 import argparse
 import contextlib
-import pathlib
 import random
 import statistics
 import struct
-import sys
 import time
 from collections.abc import Iterator
 
 import psycopg
 
-from . import cpu
-from .arguments import positive, program
-from .measure import AFTER_LOAD
-from .report import figure, print_row, ratio
-from .servers import Failed, Holdfast, Postgres, Server
+from .. import cpu
+from ..measure import AFTER_LOAD
+from ..report import figure, print_row, ratio
+from ..servers import Failed, Holdfast, Postgres, Server
 
 QUERIES = {
     "Euclidean distance": "SELECT id FROM items ORDER BY embedding <-> %s LIMIT 10",
@@ -66,16 +63,6 @@ def measure(sessions: list[psycopg.Connection], query: str, options: argparse.Na
     return [ratio(rates[0][1:], rates[1][1:]), *(f"{figure(1e3 / statistics.median(own[1:]))} ms" for own in rates)]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m bench.vectors", description=__doc__)
-    parser.add_argument("binary", type=program)
-    parser.add_argument("--postgres", type=pathlib.Path, required=True, metavar="DIR", help="where the initdb of a PostgreSQL with pgvector is")
-    parser.add_argument("--rows", type=positive, default=100_000, help="(%(default)s)")
-    parser.add_argument("--dimensions", type=positive, default=384, help="(%(default)s)")
-    parser.add_argument("--pairs", type=positive, default=9, help="searches of each side (%(default)s)")
-    run(parser.parse_args())
-
-
 def run(options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
         servers = {"Holdfast": Holdfast(stack, options.binary, 1, None, False), "pgvector": Postgres(stack, options.postgres.resolve(), 1, None, 1)}
@@ -88,10 +75,3 @@ def run(options: argparse.Namespace) -> None:
         for name, query in QUERIES.items():
             print_row([name, *measure(sessions, query, options)])
     print(f"\nMedians of {options.pairs} pairs of searches, with the lowest and the highest ratio. Both sides found the same rows.")
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except (Failed, psycopg.Error) as error:
-        sys.exit(f"FAILED: {error}")
