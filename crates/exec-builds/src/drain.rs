@@ -114,6 +114,9 @@ impl Partner<'_> {
     pub(super) async fn drain(&mut self, pause: &mut Pause, deadline: Instant) -> Result<bool> {
         let shared = self.shared;
         'again: loop {
+            if pause.insists {
+                self.require_precedence(pause)?;
+            }
             for lock in self.suspended_in_order(pause) {
                 let is_bounded = !pause.insists || pause.limit.is_some();
                 let left = is_bounded.then(|| deadline.saturating_duration_since(Instant::now()));

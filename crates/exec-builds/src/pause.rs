@@ -7,6 +7,7 @@
 //! ```
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::Timestamp;
@@ -34,6 +35,8 @@ const MAX_PAUSE: &str = "schema_change_max_pause";
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// With that setting, the change fails after so many attempts.
 const ATTEMPTS_MAX: u32 = 10;
+/// A change that nobody has asked for fails after so many.
+const MAINTENANCE_ATTEMPTS_MAX: u32 = 3;
 /// A round of so few rows does not get shorter by waiting.
 const FEW_CHANGES: usize = 256;
 /// How often the share of the writers is halved before a pause is tried anyway.
@@ -181,8 +184,20 @@ impl Partner<'_> {
         if self.tx.read_ts() < at { Err(serialization_failure()) } else { Ok(()) }
     }
 
+    /// Before a step that puts the change first. Fails if nobody has asked for the change (VX8).
+    pub(super) fn require_precedence(&self, pause: &Pause) -> Result<()> {
+        if !self.shared.is_maintenance.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let message = format!("the maintenance of table \"{}\" gives way to its writers", pause.name);
+        Err(Error::new(sqlstate::LOCK_NOT_AVAILABLE, message))
+    }
+
     fn note_failure(&self, pause: &mut Pause) -> Result<()> {
         pause.failures += 1;
+        if pause.failures == MAINTENANCE_ATTEMPTS_MAX {
+            self.require_precedence(pause)?;
+        }
         let (name, millis) = (&pause.name, pause.length.as_millis());
         let message = format!("a pause of {millis} ms is too short to finish the change of table \"{name}\"");
         if pause.limit.is_some() && pause.failures == ATTEMPTS_MAX {
@@ -235,6 +250,7 @@ impl Partner<'_> {
             if round.changes > FEW_CHANGES && round.changes > previous / 4 * 3 {
                 pause.stalled += 1;
                 if pause.stalled == 2 {
+                    self.require_precedence(pause)?;
                     let message = format!(
                         "writers of table \"{}\" outpace its change, and are slowed down",
                         pause.name

@@ -16,6 +16,7 @@ use tokio::task::JoinHandle;
 use crate::manager::{LockStatus, Manager};
 use crate::modes::{bit, is_weak, stops_writers};
 use crate::planted::{self, Bug};
+use crate::queue::Entry;
 use crate::request::{Barrier, Owner, Request};
 use crate::suspension::{StrongLock, Suspendable};
 
@@ -219,6 +220,13 @@ impl SessionLocks {
     /// Whether a lock in exactly this mode is granted. That of [`Self::hold_back_blocks`] does not count.
     pub fn holds(&self, table: u32, mode: Mode) -> bool {
         self.notes.lock().has(table, mode)
+    }
+
+    /// Whether another session, at any node, holds a strong lock on a table or waits for one.
+    pub fn has_strong_rival(&self, table: u32) -> bool {
+        let is_rival = |entry: &Entry| entry.request.id.owner != self.owner && !is_weak(entry.request.mode);
+        let state = self.manager.state.lock();
+        state.queues.get(&table).is_some_and(|watched| watched.queue.entries().iter().any(is_rival))
     }
 
     /// Whether the client has been told that it holds a strong lock.

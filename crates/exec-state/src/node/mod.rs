@@ -576,7 +576,9 @@ impl Node {
 
     /// Keeps the counts of a session that ends.
     pub fn keep_counts(&self, session: &SessionShared) {
-        self.totals.totals.lock().collect(session, self.now());
+        if !session.is_maintenance.load(Ordering::Relaxed) {
+            self.totals.totals.lock().collect(session, self.now());
+        }
     }
 
     /// Whether this node has a lease for advisory locks.

@@ -145,6 +145,9 @@ pub struct SessionShared {
     pub(crate) role_scopes: RoleScopes,
     /// It applies the changes of a subscription.
     pub is_subscription: AtomicBool,
+    /// It does work that nobody has asked for. Its scans are not counted, and its schema changes end with it and fail
+    /// instead of slowing writers down (VX8).
+    pub is_maintenance: AtomicBool,
     /// The class of an audited change that a nested session has made in the current transaction.
     pub nested_change: Mutex<Option<Class>>,
 }
@@ -279,6 +282,7 @@ impl SessionShared {
             on_commit: AtomicBool::new(false),
             role_scopes: RoleScopes::default(),
             is_subscription: AtomicBool::new(false),
+            is_maintenance: AtomicBool::new(false),
             nested_change: Mutex::default(),
         }
     }

@@ -10,6 +10,7 @@ use datum::{Datum, Error, Result, Type};
 use exec_state::basics::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup};
 use exec_state::basics::error::{corrupt, from_txn};
 use exec_state::node::Node;
+use exec_state::session::SessionShared;
 use exec_state::session::settings::Identity;
 use proto::BoxFuture;
 
@@ -78,6 +79,16 @@ impl OwnerSession {
             self.0.execute_portal(&mut portal, run, &mut sink).await?;
             Ok(sink.0)
         })
+    }
+
+    /// Runs one statement as a transaction of its own.
+    pub fn run_alone<'a>(&'a mut self, text: &'a str) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move { self.0.simple(text, &mut RowSink(Vec::new())).await.map(drop) })
+    }
+
+    /// What other tasks may use of the session while it runs a statement.
+    pub fn shared(&self) -> &Arc<SessionShared> {
+        self.0.shared()
     }
 
     /// Commits the block together with a checkpoint of the job (J1), if its statements have used the table `written`

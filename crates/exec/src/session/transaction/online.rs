@@ -1,6 +1,7 @@
 //! Online schema changes in the life of a session: which statements are online, their runs, and the commit.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
@@ -47,6 +48,11 @@ impl Session {
     pub(in crate::session) fn is_alone(&self) -> bool {
         let is_first = self.tx.as_ref().is_some_and(|tx| tx.statements == 0);
         self.autocommit && self.block == Block::Implicit && self.nesting.depth == 0 && is_first
+    }
+
+    /// Whether the job of the current statement finishes it if the session is gone (S12).
+    fn outlives_session(&self, statement: &Statement) -> bool {
+        self.is_alone() && is_repeatable(statement) && !self.shared.is_maintenance.load(Ordering::Relaxed)
     }
 
     /// Decides whether a statement with these locks is online.
@@ -122,7 +128,7 @@ impl Session {
         tag: &str,
     ) -> Result<Option<String>> {
         let node = self.node.clone();
-        let outlives_session = self.is_alone() && is_repeatable(statement);
+        let outlives_session = self.outlives_session(statement);
         let mut has_outwaited = false;
         loop {
             let (tx, _) = self.parts()?;
@@ -204,7 +210,7 @@ impl Session {
         let identity = settings.identity();
         let origin = Origin {
             statement: text_of(prepared).to_owned(),
-            is_alone: self.is_alone() && is_repeatable(statement),
+            is_alone: self.outlives_session(statement),
             database: self.shared.database.0,
             roles: (identity.session.id.0, identity.role.as_ref().map(|role| role.id.0)),
             settings: settings.chosen(),
