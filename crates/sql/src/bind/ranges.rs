@@ -52,6 +52,7 @@ impl Binder<'_> {
             None => of.table.indexes.first(),
         };
         let keys = index.map(|index| index.keys.clone()).unwrap_or_default();
+        let has_cells = index.is_some_and(|index| index.cells().is_some());
         self.level().clause = Clause::SplitAt;
         let mut rows = Vec::with_capacity(values.len());
         for row in values {
@@ -66,6 +67,8 @@ impl Binder<'_> {
             let mut bound = Vec::with_capacity(row.len());
             for (value, key) in row.iter().zip(&keys) {
                 let (name, ty) = match &key.what {
+                    // The entries of a vector index are ordered by the numbers of their cells.
+                    _ if has_cells => ("cell", ColumnType::plain(datum::Type::Int4)),
                     IndexKeyKind::Expression(text, ty) => (text.as_str(), *ty),
                     IndexKeyKind::Column(id) => {
                         let column = of.table.column_ordinal(*id).map(|at| &of.table.columns[at]);
