@@ -56,4 +56,6 @@ for index, is_concurrent in [(HNSWIndex(), False), (IVFFlatIndex(lists=1), True)
     table.reindex("nearest")
     assert contents(table.similarity_search("note 12", k=1)) == ["note 12"]
     table.drop_vector_index("nearest")
+table.apply_vector_index(HNSWIndex(), name="kept")
+assert contents(table.similarity_search("rain")) == nearest("rain", ["heavy rain", *TEXTS[10:]])
 print("checked")

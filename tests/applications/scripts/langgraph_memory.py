@@ -8,6 +8,7 @@ from typing import Annotated, TypedDict
 from langchain_core.embeddings import DeterministicFakeEmbedding
 from langgraph.checkpoint.postgres import PostgresSaver
 from langgraph.graph import START, StateGraph
+from langgraph.store.base import PutOp
 from langgraph.store.postgres import PostgresStore
 
 URL = os.environ["DATABASE_URL"]
@@ -47,4 +48,8 @@ with PostgresStore.from_conn_string(URL, index=index, ttl={"default_ttl": 60, "r
     assert store.get(("users", "ann", "facts"), "7") is None
     assert store.get(("users", "ann", "facts"), "9").value["rank"] == 9
     assert store.sweep_ttl() == 0
+    # With so many memories, a search needs the index.
+    store.batch([PutOp(("users", "eve", "facts"), str(n), {"text": f"memory {n}"}) for n in range(1500)])
+    store.conn.execute("ANALYZE")
+    assert store.search(("users", "eve"), query="memory 77", limit=3)[0].key == "77"
 print("checked")
