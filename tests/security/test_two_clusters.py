@@ -71,6 +71,9 @@ BEFORE = f"""
     INSERT INTO of_team TABLE closed; INSERT INTO opened_rows TABLE closed; INSERT INTO private.granted TABLE closed;
     INSERT INTO tenants VALUES (0, 'mine', 0);
     CREATE INDEX ON closed (amount); CREATE INDEX ON closed (upper(word)); CREATE INDEX ON masked (amount);
+    CREATE EXTENSION vector; CREATE TABLE embedded (id int PRIMARY KEY, embedding vector(2));
+    INSERT INTO embedded SELECT id, ARRAY[amount, id % $kinds] FROM closed;
+    CREATE INDEX nearest ON embedded USING hnsw (embedding vector_l2_ops);
     CREATE STATISTICS pairs ON word, amount FROM closed;
     CREATE MATERIALIZED VIEW summary AS SELECT * FROM closed;
     CREATE VIEW own_rows WITH (security_barrier) AS SELECT * FROM tenants WHERE id = 0 OR word = 'mine';
@@ -115,7 +118,7 @@ OF_COLUMN = [
     "EXPLAIN (ANALYZE, BUFFERS, COSTS off, TIMING off, SUMMARY off) SELECT * FROM {relation} WHERE {column} = {guess}",
     "EXPLAIN SELECT * FROM {relation} AS OF SYSTEM TIME {moment} WHERE {column} = {guess}",
 ]
-HIDDEN_OBJECTS = ["closed", "tenants", "closed_amount_idx", "counter"]
+HIDDEN_OBJECTS = ["closed", "tenants", "closed_amount_idx", "nearest", "counter"]
 # The arguments of functions, by type. Any other type gets NULL.
 ARGUMENTS = {
     "regclass": [f"'{name}'" for name in HIDDEN_OBJECTS],

@@ -84,6 +84,10 @@ impl Counter {
     pub const BLOCKS_READ: Counter = Counter::TempFiles;
     /// The same for a database.
     pub const DATABASE_BLOCKS_READ: Counter = Counter::Vacuums;
+    /// When the recall of a vector index was last measured.
+    pub const RECALL_KNOWN_AT: Counter = Counter::RowsKnownAt;
+    /// What that measurement has found.
+    pub const RECALL_CHECK: Counter = Counter::RowsOffset;
 }
 
 const COUNTERS: usize = Counter::Since as usize + 1;

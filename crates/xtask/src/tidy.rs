@@ -76,6 +76,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("gateway", 14),
     ("backup", 14),
     ("row-ttl", 14),
+    ("index-training", 14),
     ("subscriber", 14),
     ("change-streams", 14),
     ("publisher", 15),
@@ -139,6 +140,7 @@ const SQL_LAYER: &[&str] = &[
     "publisher",
     "changefeeds",
     "row-ttl",
+    "index-training",
     "subscriber",
     "change-streams",
 ];

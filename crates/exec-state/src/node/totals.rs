@@ -57,6 +57,8 @@ pub(crate) struct Totals {
     pub(crate) unsaved: HashSet<(u32, u32)>,
     /// How far [`Counter::Changes`] of each table has grown since `Node::take_changed_tables`.
     pub(crate) changed: HashMap<(u32, u32), i64>,
+    /// The tables whose rows or definitions have changed since `Node::take_touched_tables`.
+    pub(crate) touched: HashSet<u32>,
     /// A crash would make something look unused, falsify a number of rows, or leave a table without its analysis.
     pub(crate) is_urgent: bool,
     /// What earlier runs of the node have saved has been added.
@@ -71,6 +73,7 @@ impl Totals {
         counts.add(more);
         self.unsaved.insert(key);
         if more[Counter::Changes] > 0 {
+            self.touched.insert(key.1);
             let changes = self.changed.entry(key).or_default();
             let doublings = |changes: i64| (changes / URGENT_CHANGES).checked_ilog2();
             let before = doublings(*changes);

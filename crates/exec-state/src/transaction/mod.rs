@@ -250,7 +250,11 @@ impl Tx {
         let (mut has_schedules, mut lacks_choices) = (false, false);
         let mut limits_before = 0;
         let mut has_role_names = false;
+        let mut vector_tables = Vec::new();
         if self.has_ddl() {
+            let tables = self.changed().filter_map(|id| self.catalog.table_by_id(id));
+            let has_cells = |table: &&Arc<catalog::TableDescriptor>| table.indexes.iter().any(|it| it.cells().is_some());
+            vector_tables.extend(tables.filter(has_cells).map(|table| table.id));
             limits_before = node.catalog.limits.generation();
             let lacks = |descriptor| own_catalog::older_definitions::lacks_choices(&self.catalog, descriptor);
             lacks_choices = self.changed().filter_map(|id| self.catalog.get(id)).any(lacks);
@@ -289,6 +293,7 @@ impl Tx {
         }
         if let Some(catalog) = published {
             node.catalog.keep(&catalog);
+            node.touch_tables(&vector_tables);
             if (has_role_names || node.catalog.limits.generation() != limits_before)
                 && let Some(gateways) = node.gateways.get()
             {

@@ -976,6 +976,10 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             "analyze",
             async move { admission.paced(std::pin::Pin::new(&mut analyzing)).await },
         );
+        let (mut training, admission) = (index_training::run(node.clone()), self.admission.clone());
+        self.spawn_until_stop("index-training", async move {
+            admission.paced(std::pin::Pin::new(&mut training)).await;
+        });
         let granting =
             crate::peers::replica_leases::run(self.env.clone(), store.clone(), peers.clone(), node.clone());
         self.spawn_until_stop("replica-leases", granting);

@@ -5,6 +5,7 @@ use datum::volatility::Volatility::{Stable, Volatile};
 use sql_eval::function::{ArgType, Function, ReturnType};
 
 const OID: &[ArgType] = &[ArgType::Exact(Type::Oid)];
+const RELATION: &[ArgType] = &[ArgType::Exact(Type::RegClass)];
 const PID_AND_PIDS: &[ArgType] = &[ArgType::Exact(Type::Int4), ArgType::Exact(Type::Array(&Type::Int4))];
 const OBJECT: &[ArgType] =
     &[ArgType::Exact(Type::Oid), ArgType::Exact(Type::Oid), ArgType::Exact(Type::Int4)];
@@ -41,6 +42,7 @@ pub static COUNTER_FUNCTIONS: &[Function] = functions! {
     _pg_numeric_scale(TYPE_AND_MODIFIER) -> Int4 = 12926, Stable;
     _pg_truetypid(COLUMN_AND_TYPE) -> Oid = 12927, Stable;
     _pg_truetypmod(COLUMN_AND_TYPE) -> Int4 = 12928, Stable;
+    holdfast_index_recall(RELATION) -> Float8 = 12955, Stable;
     pg_get_acl(OBJECT) -> Array(&Type::Text) = 6385, Stable;
     pg_isolation_test_session_is_blocked(PID_AND_PIDS) -> Bool = 3378, Volatile;
     pg_restore_attribute_stats(NAMES_AND_VALUES) -> Bool = 6363, Volatile;

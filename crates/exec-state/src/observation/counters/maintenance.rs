@@ -58,7 +58,7 @@ impl Node {
         self.note(table, table.storage_id, &[(Counter::RowsKnownAt, self.now())]);
     }
 
-    fn note(&self, table: &TableDescriptor, id: u32, values: &[(Counter, i64)]) {
+    pub(super) fn note(&self, table: &TableDescriptor, id: u32, values: &[(Counter, i64)]) {
         let mut counts = Counts::default();
         values.iter().for_each(|(counter, value)| counts[*counter] = *value);
         self.totals.totals.lock().add((table.database.0, id), &counts);

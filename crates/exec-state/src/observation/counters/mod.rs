@@ -14,6 +14,7 @@
 
 mod blocks;
 mod maintenance;
+mod recall;
 mod saved;
 
 use std::collections::BTreeSet;
@@ -29,6 +30,7 @@ use crate::node::{Gathered, Node};
 
 pub use blocks::note_blocks_read;
 pub use maintenance::Analysis;
+pub use recall::RecallCheck;
 
 impl Node {
     /// The totals, with all transactions that have ended.

@@ -1,15 +1,18 @@
 //! Functions on the counters of tables, indexes and databases. They show what the views pg_stat_* show.
 
+use catalog::system;
 use datum::{Datum, Result};
 use system_views::{Counter, CounterReport};
 
 use super::definition::{Call, SessionFunction, function};
 use crate::basics::api::void;
 use crate::node::totals::DATABASES;
+use crate::observation::counters::RecallCheck;
 use crate::transaction::statement::Measurement;
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[
+    function("holdfast_index_recall", index_recall),
     function("pg_stat_get_numscans", pg_stat_get_numscans),
     function("pg_stat_get_live_tuples", pg_stat_get_live_tuples),
     function("pg_stat_get_blocks_fetched", |call| blocks(call, true)),
@@ -91,6 +94,21 @@ fn pg_stat_get_numscans(call: &Call<'_>) -> Result<Datum> {
         Some(_) => read(call, catalog.database.0, |report| report.index_scans(call.oid(0))),
         None => of_relation(call, Counter::Scans),
     }
+}
+
+/// The recall depends on all rows, also on those that policies hide. So to read the table is not enough.
+fn index_recall(call: &Call<'_>) -> Result<Datum> {
+    let (catalog, rights) = (&call.session.catalog, &call.session.rights);
+    let found = catalog.snapshot.index_by_oid(call.oid(0));
+    let Some((table, index)) = found.filter(|(table, _)| table.database == catalog.database) else {
+        return Ok(Datum::Null);
+    };
+    if !rights.user.has_role(system::READ_ALL_STATS) {
+        rights.require_maintainer(table.id)?;
+    }
+    read(call, catalog.database.0, |report| {
+        RecallCheck::last(report, table, index).map_or(Datum::Null, |check| Datum::Float8(check.recall))
+    })
 }
 
 fn pg_stat_get_live_tuples(call: &Call<'_>) -> Result<Datum> {
