@@ -87,7 +87,8 @@ impl Trainer {
         let recall_min = node.metrics.float_gauge("vector_index_recall_min", &[], help);
         recall_min.set(1.0);
         let help = "Vector indexes that this node has trained anew, and its attempts that were postponed.";
-        let attempts = |result| node.metrics.counter("vector_index_trainings_total", &[("result", result)], help);
+        let attempts =
+            |result| node.metrics.counter("vector_index_trainings_total", &[("result", result)], help);
         let (trained, postponed) = (attempts("done"), attempts("postponed"));
         Trainer {
             node,
@@ -143,7 +144,8 @@ impl Trainer {
             self.postponed.inc();
             let first = ROUND.get().max(began.elapsed() * RETRY_PAUSE_FACTOR);
             let pause = Backoff { first, max: RETRY_PAUSE_MAX }.jittered(failures, self.node.env.rng());
-            self.retries.insert(id, Retry { at: Instant::now() + pause, failures: failures.saturating_add(1) });
+            self.retries
+                .insert(id, Retry { at: Instant::now() + pause, failures: failures.saturating_add(1) });
         }
     }
 
@@ -158,7 +160,9 @@ impl Trainer {
         let (mut lowest, mut wanted) = (1.0_f64, Vec::new());
         for index in &table.indexes {
             let training = self.trainings.get(&index.oid).copied();
-            let Some(candidate) = Candidate::new(&catalog, table, index, &counted, training) else { continue };
+            let Some(candidate) = Candidate::new(&catalog, table, index, &counted, training) else {
+                continue;
+            };
             let check = if candidate.is_check_due() {
                 self.measure(&catalog, &candidate, IS_ENABLED.get() && !is_retry).await?
             } else if candidate.last.is_some() {

@@ -58,8 +58,8 @@ impl<'a> Candidate<'a> {
             table_rows: counted.live_rows(table, catalog).as_i64().unwrap_or(0).cast_unsigned(),
             is_fresh: false,
         };
-        candidate.is_fresh =
-            training.is_some_and(|it| it.storage_id == table.storage_id && !candidate.has_changed_since(it.changes));
+        candidate.is_fresh = training
+            .is_some_and(|it| it.storage_id == table.storage_id && !candidate.has_changed_since(it.changes));
         Some(candidate)
     }
 
@@ -77,7 +77,8 @@ impl<'a> Candidate<'a> {
 
     /// If the counter was reset, the difference is huge.
     fn has_changed_since(&self, changes: u32) -> bool {
-        u64::from((self.changes as u32).wrapping_sub(changes)) >= CHANGES_MIN.get() + self.table_rows / CHANGED_PART
+        u64::from((self.changes as u32).wrapping_sub(changes))
+            >= CHANGES_MIN.get() + self.table_rows / CHANGED_PART
     }
 
     fn may_gain(&self, rows: u64) -> bool {
@@ -87,7 +88,9 @@ impl<'a> Candidate<'a> {
     /// Whether the indexed rows have doubled, and would get twice the cells. Full cells cost time, not recall.
     pub(crate) fn is_outgrown(&self, rows: u64) -> bool {
         let cells = self.cells;
-        self.may_gain(rows) && rows / 2 >= cells.trained_rows && cells.cells_for(rows) >= 2 * cells.codebook.cells()
+        self.may_gain(rows)
+            && rows / 2 >= cells.trained_rows
+            && cells.cells_for(rows) >= 2 * cells.codebook.cells()
     }
 
     /// What follows from a measurement. Some vectors have a low recall with each codebook. So a recall counts as fallen

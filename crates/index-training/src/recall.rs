@@ -70,7 +70,8 @@ impl<'a> Probe<'a> {
 
     /// The rows that a search can find.
     pub(crate) async fn count_rows(&mut self) -> Result<u64> {
-        let counted = self.session.query(&format!("SELECT count(*) {}", self.rows_in_cells()), Vec::new()).await?;
+        let counted =
+            self.session.query(&format!("SELECT count(*) {}", self.rows_in_cells()), Vec::new()).await?;
         Ok(counted.first().and_then(|row| row.first()?.as_i64()).unwrap_or(0).cast_unsigned())
     }
 
@@ -112,7 +113,8 @@ impl<'a> Probe<'a> {
             (format!("hashint8(crc32c(bit_send({})))", self.key), Vec::new())
         } else {
             // The distance from any one vector stands for the elements.
-            let any = self.session.query(&format!("{all} LIMIT 1"), Vec::new()).await?.into_iter().flatten().next();
+            let any =
+                self.session.query(&format!("{all} LIMIT 1"), Vec::new()).await?.into_iter().flatten().next();
             let Some(any) = any else { return Ok(Vec::new()) };
             (format!("hashfloat8({})", self.distance("$1")), vec![(self.ty, any)])
         };
@@ -132,7 +134,8 @@ impl<'a> Probe<'a> {
 
 /// The numbers of a column, ascending.
 fn distances(rows: &[Vec<Datum>], column: usize) -> Vec<f64> {
-    let mut all: Vec<f64> = rows.iter().filter_map(|row| row.get(column)?.as_f64()).filter(|it| !it.is_nan()).collect();
+    let mut all: Vec<f64> =
+        rows.iter().filter_map(|row| row.get(column)?.as_f64()).filter(|it| !it.is_nan()).collect();
     all.sort_by(f64::total_cmp);
     all
 }

@@ -94,7 +94,11 @@ impl Maintenance {
 impl Watch {
     /// Runs a statement while it is wanted and in nobody's way. The rival may also be the training at another node. This
     /// one does not begin then, so that one goes on.
-    async fn over<T>(&self, statement: impl Future<Output = Result<T>>, is_wanted: fn() -> bool) -> Result<T> {
+    async fn over<T>(
+        &self,
+        statement: impl Future<Output = Result<T>>,
+        is_wanted: fn() -> bool,
+    ) -> Result<T> {
         let must_stop = || {
             let has_rival = self.shared.table_locks.has_strong_rival(self.table);
             (has_rival && !planted::on(Bug::TrainingKeepsLock)) || self.node.is_standby() || !is_wanted()

@@ -10,6 +10,10 @@ const STRIPES: &str = "--faults hand-over --workloads reports \
 const KEY_SCANS: &str =
     "--faults hand-over --workloads key-scans --pin sql.key_scan_lookups_cost=0,sql.key_scan_cost=0";
 
+/// Options for the bugs of vector indexes.
+#[cfg(debug_assertions)]
+const VECTORS: &str = "--faults hand-over --workloads vectors --latency 2";
+
 /// The name of each bug, options that make the simulator find it soon, and a function that activates it.
 #[cfg(debug_assertions)]
 const BUGS: &[(&str, &str, fn())] = &[
@@ -275,6 +279,12 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("ttl-without-recheck", "--faults hand-over --workloads ttl", || {
         std::mem::forget(row_ttl::planted::plant(row_ttl::planted::Bug::TtlWithoutRecheck));
     }),
+    ("build-without-codebook", VECTORS, || exec(exec::planted::Bug::BuildWithoutCodebook)),
+    ("update-keeps-old-cell", VECTORS, || exec(exec::planted::Bug::UpdateKeepsOldCell)),
+    ("order-by-estimate", VECTORS, || exec(exec::planted::Bug::OrderByEstimate)),
+    ("candidates-without-own-writes", VECTORS, || exec(exec::planted::Bug::CandidatesWithoutOwnWrites)),
+    ("stop-at-first-budget", VECTORS, || exec(exec::planted::Bug::StopAtFirstBudget)),
+    ("cells-not-in-read-set", VECTORS, || exec(exec::planted::Bug::CellsNotInReadSet)),
     // A new slot waits for twice `--max-offset`, so a large one would leave little of a run.
     ("resume-at-next-cell", "--faults hand-over --workloads stream --max-offset 250", || {
         change_streams(change_streams::planted::Bug::ResumeAtNextCell)

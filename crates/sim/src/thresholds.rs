@@ -17,6 +17,9 @@ const LATENCY_MAX: Duration = Duration::from_millis(10);
 /// nodes alone would fill the log of the system's range.
 const SLOW_QUORUM_PINS: &str = "raft.entries_in_flight=default,raft.entry_bytes=default";
 
+/// If the workload `vectors` is named, its small table gets many cells, and is measured and trained in the background.
+const VECTOR_PINS: &str = "ddl.vector_cell_rows=2,vector.check_changes=30,vector.background_training_rows=16,vector.training_round=2000";
+
 /// When Raft groups change, or when replica leases do.
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Changes {
@@ -84,6 +87,8 @@ fn apply(options: &Options, is_forced: bool) -> Result<(), DrawError> {
     let has_slow_quorum =
         named.or(Outage::after_clients(options)).is_some_and(|outage| outage.has_slow_quorum);
     let pins = if has_slow_quorum { format!("{SLOW_QUORUM_PINS},{pins}") } else { pins };
+    let has_vectors = options.workloads.iter().any(|name| name == "vectors");
+    let pins = if has_vectors { format!("{VECTOR_PINS},{pins}") } else { pins };
     let pins = mechanisms(options).iter().fold(pins, |pins, it| match it.changes {
         Changes::Off => format!("{}=0,{pins}", it.setting),
         Changes::ByLoad => pins,

@@ -48,6 +48,7 @@ mod table_lock;
 mod temporary;
 mod tenants;
 mod ttl;
+mod vectors;
 
 use std::time::Duration;
 
@@ -158,6 +159,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("pages", |seed| seed % 71 % 4 == 2, || Box::new(pages::Pages::default())),
     ("reports", |seed| seed % 79 % 8 == 4, || Box::new(reports::Reports)),
     ("key-scans", |seed| seed % 89 % 11 == 10, || Box::new(key_scans::KeyScans)),
+    ("vectors", |seed| seed % 89 % 15 == 14, || Box::new(vectors::Vectors)),
     // These give the run regions, so they run only if they are named.
     ("region-residency", |_| false, || Box::new(region_goals::RegionGoals::new(true))),
     ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),

@@ -253,7 +253,8 @@ impl Tx {
         let mut vector_tables = Vec::new();
         if self.has_ddl() {
             let tables = self.changed().filter_map(|id| self.catalog.table_by_id(id));
-            let has_cells = |table: &&Arc<catalog::TableDescriptor>| table.indexes.iter().any(|it| it.cells().is_some());
+            let has_cells =
+                |table: &&Arc<catalog::TableDescriptor>| table.indexes.iter().any(|it| it.cells().is_some());
             vector_tables.extend(tables.filter(has_cells).map(|table| table.id));
             limits_before = node.catalog.limits.generation();
             let lacks = |descriptor| own_catalog::older_definitions::lacks_choices(&self.catalog, descriptor);

@@ -111,6 +111,13 @@ fn sequences_keep_their_order_under_faults() {
     all_succeed(["1", "2", "12"].into_iter().map(|seed| (seed.to_owned(), options.to_vec())));
 }
 
+/// Seed 12 begins at the version of the last release.
+#[test]
+fn vx1_to_vx8_vector_searches_agree_with_exact_ones_under_faults() {
+    let options = ["--workloads", "vectors", "--many-splits"];
+    all_succeed(["1", "12"].into_iter().map(|seed| (seed.to_owned(), options.to_vec())));
+}
+
 /// Otherwise a failure could not be repeated.
 #[test]
 fn a_seed_always_gives_the_same_run() {

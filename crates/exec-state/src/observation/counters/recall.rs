@@ -32,9 +32,14 @@ pub struct RecallCheck {
 
 impl RecallCheck {
     /// `None` if the index has not been measured since it got its present entries.
-    pub fn last(report: &CounterReport, table: &TableDescriptor, index: &IndexDescriptor) -> Option<RecallCheck> {
+    pub fn last(
+        report: &CounterReport,
+        table: &TableDescriptor,
+        index: &IndexDescriptor,
+    ) -> Option<RecallCheck> {
         let (build, check) = RecallCheck::unpack(report.get(index.oid, Counter::RECALL_CHECK));
-        (report.get(index.oid, Counter::RECALL_KNOWN_AT) != 0 && build == build_of(table, index)).then_some(check)
+        (report.get(index.oid, Counter::RECALL_KNOWN_AT) != 0 && build == build_of(table, index))
+            .then_some(check)
     }
 
     fn pack(self, build: u32) -> i64 {
@@ -98,7 +103,8 @@ mod tests {
 
     #[test]
     fn a_check_has_fixed_bits() {
-        let check = RecallCheck { recall: 0.875, expected_recall: 1.0, needs_training: true, changes: u32::MAX };
+        let check =
+            RecallCheck { recall: 0.875, expected_recall: 1.0, needs_training: true, changes: u32::MAX };
         assert_eq!(check.pack(0x7FE).cast_unsigned(), 0xFFFF_FFFF_FFDF_A36B);
         assert_eq!(RecallCheck::unpack(check.pack(0x7FE)), (0x7FE, check));
     }
