@@ -49,3 +49,4 @@ mod table_locks;
 mod temporary;
 mod types;
 mod vector_entries;
+mod vector_search;
