@@ -9,6 +9,7 @@
 //! This crate moves keys and values. `catalog::backup` says which ones, and the crate `restore` what they become.
 
 mod backing_up;
+mod copying;
 mod destination;
 mod error;
 mod lineage;
@@ -17,6 +18,7 @@ mod metrics;
 pub mod planted;
 mod reading;
 mod restoring;
+mod scan;
 mod schedule;
 mod show;
 mod spans;
@@ -42,6 +44,7 @@ use crate::metrics::Metrics;
 
 /// The kinds of jobs, as SHOW JOBS names them.
 const BACKUP: &str = "BACKUP";
+const COPY: &str = "COPY DATABASE";
 const MERGE: &str = "BACKUP MERGE";
 const RESTORE: &str = "RESTORE";
 
@@ -73,6 +76,7 @@ pub struct Service {
     selections: PerJob<backing_up::Selection>,
     checks: PerJob<backing_up::ChainCheck>,
     restores: PerJob<restoring::Input>,
+    copies: PerJob<copying::Input>,
 }
 
 impl Service {
@@ -87,6 +91,7 @@ impl Service {
             selections: PerJob::default(),
             checks: PerJob::default(),
             restores: PerJob::default(),
+            copies: PerJob::default(),
         });
         service.parts.connections.add_user(Arc::<Service>::downgrade(&service));
         service
@@ -97,6 +102,7 @@ impl Service {
         Kinds {
             workers: vec![
                 (BACKUP, Arc::new(backing_up::BackupWorker(self.clone()))),
+                (COPY, Arc::new(copying::CopyWorker(self.clone()))),
                 (MERGE, Arc::new(merging::MergeWorker(self.clone()))),
                 (RESTORE, Arc::new(restoring::RestoreWorker(self.clone()))),
             ],

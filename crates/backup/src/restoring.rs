@@ -5,8 +5,8 @@
 //!   (J2)               (B9)                                           (B10; no cancel from here on)
 //! ```
 
-mod piece;
-mod writer;
+pub(crate) mod piece;
+pub(crate) mod writer;
 
 use std::sync::Arc;
 
@@ -103,7 +103,7 @@ impl Worker for RestoreWorker {
 }
 
 /// A restore reads only the present of the cluster. So if a snapshot has become too old during a wait, it tries again.
-fn attempt<'a, T>(work: impl Future<Output = Result<T>> + Send + 'a) -> BoxFuture<'a, Result<T>> {
+pub(crate) fn attempt<'a, T>(work: impl Future<Output = Result<T>> + Send + 'a) -> BoxFuture<'a, Result<T>> {
     Box::pin(async move {
         work.await.map_err(|error| match error {
             Error::Failed(error) if error.code() == sqlstate::SNAPSHOT_TOO_OLD => Error::Interrupted(error),
@@ -113,7 +113,7 @@ fn attempt<'a, T>(work: impl Future<Output = Result<T>> + Send + 'a) -> BoxFutur
 }
 
 /// Gives a closure the signature that [`restore::Within`] has.
-fn within<T, F>(body: F) -> F
+pub(crate) fn within<T, F>(body: F) -> F
 where
     F: for<'t> Fn(&'t mut txn::Transaction, &'t T) -> BoxFuture<'t, txn::Result<()>>,
 {

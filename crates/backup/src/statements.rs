@@ -47,6 +47,14 @@ impl Backups for Service {
         statement(self.submit_restore(caller, restore))
     }
 
+    fn copy_database(
+        &self,
+        caller: Caller,
+        copy: backups::TemplateCopy,
+    ) -> BoxFuture<'_, datum::Result<jobs::Submission>> {
+        statement(self.submit_copy(caller, copy))
+    }
+
     fn totals(&self, job: &JobStatus) -> datum::Result<Totals> {
         let Summary { totals, moment, .. } = decode(&job.result)?;
         Ok(Totals { rows: totals.rows, index_entries: totals.index_entries, bytes: totals.bytes, moment })

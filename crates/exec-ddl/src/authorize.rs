@@ -166,8 +166,16 @@ impl Rules<'_> {
                 for (_, name) in options.iter().filter(|(option, name)| {
                     option == "template" && !matches!(&**name, "template0" | "template1")
                 }) {
+                    // DC3: the role would own the copy, and so connect to it.
+                    let may_connect = |id| {
+                        rights.require(id, Privileges::CONNECT).is_ok()
+                            || exec_state::basics::planted::on(
+                                exec_state::basics::planted::Bug::CopyWithoutConnect,
+                            )
+                    };
                     if self.catalog.database(name).is_some_and(|database| {
-                        !database.is_template && rights.require_owner(database.id).is_err()
+                        !(database.is_template && may_connect(database.id))
+                            && rights.require_owner(database.id).is_err()
                     }) {
                         return Err(denied(format!("permission denied to copy database \"{name}\"")));
                     }

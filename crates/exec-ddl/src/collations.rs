@@ -225,7 +225,7 @@ impl Ddl<'_> {
     pub(super) fn database_collation(
         &self,
         options: &[(String, String)],
-        template: Option<&str>,
+        template: Option<Collation>,
     ) -> Option<Collation> {
         let option = |name: &str| {
             let given =
@@ -237,7 +237,6 @@ impl Ddl<'_> {
                 Error::new(sqlstate::WARNING, "ICU_RULES is ignored: text has the order of the locale");
             self.shared.notice(Severity::Warning, warning);
         }
-        let template = template.and_then(|name| self.catalog().database(name)?.collation);
         let inherited =
             template.map_or_else(|| Definition::libc("C"), |own| own.rules().definition().clone());
         let is_icu = option("locale_provider")

@@ -15,7 +15,12 @@ use sql::statement::{AlterDatabase, NameChange};
 use super::Ddl;
 
 impl Ddl<'_> {
-    pub(super) async fn create_database(&mut self, name: &str, options: &[(String, String)]) -> Result<()> {
+    /// Checks the name and the encoding. Returns the names of the owner and of the template.
+    pub(super) fn check_new_database<'o>(
+        &self,
+        name: &str,
+        options: &'o [(String, String)],
+    ) -> Result<(String, Option<&'o str>)> {
         if self.catalog().database(name).is_some() {
             return Err(Error::new(
                 sqlstate::DUPLICATE_DATABASE,
@@ -36,13 +41,16 @@ impl Ddl<'_> {
                 _ => {}
             }
         }
-        let filled = self.filled_template(template).await?;
-        let collation =
-            self.database_collation(options, filled.as_ref().map(|it| it.name.as_str()).or(template));
-        if let Some(template) = filled {
-            exec_operators::dml::boxed(self.copy_database(&template, name, &owner, collation)).await?;
-            return self.set_database_options(name, options);
+        Ok((owner, template))
+    }
+
+    pub(super) async fn create_database(&mut self, name: &str, options: &[(String, String)]) -> Result<()> {
+        let (owner, template) = self.check_new_database(name, options)?;
+        if let Some(template) = self.filled_template(template).await? {
+            return exec_operators::dml::boxed(self.copy_database(&template, name, &owner, options)).await;
         }
+        let inherited = template.and_then(|name| self.catalog().database(name)?.collation);
+        let collation = self.database_collation(options, inherited);
         let id = self.next_id().await?;
         let database = DatabaseDescriptor {
             id,

@@ -14,20 +14,28 @@ impl Ddl<'_> {
     /// Stores those of the options that are given.
     pub(super) fn set_database_options(&mut self, name: &str, options: &[(String, String)]) -> Result<()> {
         let Some(old) = self.catalog().database(name).cloned() else { return Ok(()) };
-        let mut new = (*old).clone();
-        for (option, value) in options {
-            match option.as_str() {
-                "is_template" => new.is_template = flag(option, value, false)?,
-                "allow_connections" => new.logins.is_closed = !flag(option, value, true)?,
-                "connection_limit" => new.logins.limit = limit(value)?,
-                _ => {}
-            }
-        }
+        let new = with_options((*old).clone(), options)?;
         if new.logins.is_closed && !old.logins.is_closed && old.id == self.database() {
             return Err(invalid("cannot disallow connections for current database".to_owned()));
         }
         if new == *old { Ok(()) } else { self.put(old.id, Descriptor::Database(Arc::new(new))) }
     }
+}
+
+/// A database with the IS_TEMPLATE, ALLOW_CONNECTIONS and CONNECTION LIMIT of these options.
+pub(super) fn with_options(
+    mut database: catalog::DatabaseDescriptor,
+    options: &[(String, String)],
+) -> Result<catalog::DatabaseDescriptor> {
+    for (option, value) in options {
+        match option.as_str() {
+            "is_template" => database.is_template = flag(option, value, false)?,
+            "allow_connections" => database.logins.is_closed = !flag(option, value, true)?,
+            "connection_limit" => database.logins.limit = limit(value)?,
+            _ => {}
+        }
+    }
+    Ok(database)
 }
 
 fn flag(option: &str, value: &str, default: bool) -> Result<bool> {

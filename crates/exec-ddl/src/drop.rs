@@ -761,7 +761,12 @@ impl Ddl<'_> {
     ///
     /// `force` ends them. Then it does not wait for later ones, because pools connect again at once: the commit ends
     /// these.
-    async fn remaining_sessions(&self, database: DescriptorId, force: bool) -> Result<usize> {
+    pub(super) async fn remaining_sessions(
+        &self,
+        database: DescriptorId,
+        force: bool,
+        looks: u32,
+    ) -> Result<usize> {
         let mut sessions = self.node.sessions_in(database).await;
         sessions.retain(|session| session.pid != self.shared.pid);
         if force {
@@ -769,7 +774,7 @@ impl Ddl<'_> {
             sessions.iter().try_for_each(|session| self.state.session.check_signal(session, signal))?;
             self.node.terminate(&sessions).await;
         }
-        for _ in 0..LOOKS {
+        for _ in 0..looks {
             if sessions.is_empty() {
                 break;
             }
@@ -789,7 +794,7 @@ impl Ddl<'_> {
         noun: &str,
         force: bool,
     ) -> Result<()> {
-        let sessions = match self.remaining_sessions(database.id, force).await? {
+        let sessions = match self.remaining_sessions(database.id, force, LOOKS).await? {
             0 => return Ok(()),
             1 => "is 1 other session".to_owned(),
             count => format!("are {count} other sessions"),

@@ -23,6 +23,15 @@ pub enum Action {
     Cancel,
 }
 
+/// What [`Jobs::submit_if_idle`] has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Submission {
+    /// It has created this job.
+    Created(JobId),
+    /// Nothing, because this job has not ended.
+    Behind(JobId),
+}
+
 impl Jobs {
     /// Creates a job, which some node then claims.
     pub fn submit(&self, job: NewJob, user: String) -> BoxFuture<'_, txn::Result<JobId>> {
@@ -33,6 +42,29 @@ impl Jobs {
             let created = creating.await;
             // Also after an unknown outcome.
             self.wake_all().await;
+            created
+        })
+    }
+
+    /// [`Jobs::submit`], unless this user has a job of its kind that has not ended.
+    pub fn submit_if_idle(&self, job: NewJob, user: String) -> BoxFuture<'_, txn::Result<Submission>> {
+        Box::pin(async move {
+            let context = (job, user, self.now().await?);
+            let creating = self.transact(&context, |txn, (job, user, now)| {
+                Box::pin(async move {
+                    let all: Vec<Job> = records::scan(txn, keys::all_jobs()).await?;
+                    if let Some(other) =
+                        all.iter().find(|other| other.kind == job.kind && other.user == *user)
+                    {
+                        return Ok(Submission::Behind(other.id));
+                    }
+                    create(txn, job, user, None, *now).await.map(Submission::Created)
+                })
+            });
+            let created = creating.await;
+            if !matches!(created, Ok(Submission::Behind(_))) {
+                self.wake_all().await;
+            }
             created
         })
     }

@@ -41,7 +41,7 @@ use tokio::sync::watch;
 use txn::{Coordinator, FailureKind, RetryPolicy, Transaction, TxnOptions};
 
 pub use continuous::Progress;
-pub use control::Action;
+pub use control::{Action, Submission};
 pub use definition::Definition;
 pub use error::{Error, Problem, Result};
 pub use owned::OwnedSchedule;

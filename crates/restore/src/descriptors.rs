@@ -10,6 +10,7 @@ use catalog::backup::{Named, edited};
 use catalog::*;
 use datum::Result;
 use datum::composite::Field;
+use exec_state::basics::planted::{self, Bug};
 use sql_eval::deparse::quote_string;
 
 use super::id_map::IdMap;
@@ -98,6 +99,9 @@ impl Mapper<'_> {
 
     fn owner(&self, name: String) -> String {
         match self.restore.backup().role(&name).and_then(|role| self.roles.get(role.id)) {
+            Some(id) if self.restore.copy().is_some() => {
+                self.restore.live.role_by_id(id).map_or(name, |role| role.name.clone())
+            }
             Some(_) => name,
             None => self.restore.heir().name.clone(),
         }
@@ -473,7 +477,7 @@ impl Mapper<'_> {
         if let Some(text) = ttl.expression_mut() {
             *text = self.expression(text, home);
         }
-        if ttl.is_on() {
+        if ttl.is_on() && !planted::on(Bug::CopyRunsTtl) {
             // Its rows may have expired since the backup, and be the very ones that are wanted.
             ttl.set(TTL_PAUSE, Some(true.to_string()));
         }

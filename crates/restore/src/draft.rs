@@ -48,6 +48,7 @@ impl Draft {
                 match Draft::of_all(&Restore { selection: &selection, ..*restore }, plan, first) {
                     Ok(mut draft) => {
                         draft.warnings.extend(skipped);
+                        super::template::forget_oid_warnings(restore, &mut draft);
                         return Ok(draft);
                     }
                     Err(failure) => failure,
@@ -102,6 +103,7 @@ impl Draft {
         super::regions::join_databases(restore, &mut restored)?;
         shards::settle_zones(restore, &mut restored, &mut warnings);
         roles::settle(restore, &roles, &wanted, &mut restored, &mut warnings);
+        super::template::settle_database(restore, &ids, &roles, &mut restored);
         left_out::settle(restore, &ids, &mut restored, &mut warnings);
         let mut removed = occupied.settle(restore, &mut restored, &mut warnings);
         if !names.renamed.is_empty() {

@@ -42,14 +42,16 @@ use catalog::{
 };
 use datum::Error;
 use datum::error::sqlstate;
-use exec_state::services::restore_options::{Options, Request, TableRequest};
+use exec_state::basics::planted::{self, Bug};
+use exec_state::services::restore_options::{CopyRequest, Options, Request, TableRequest};
 use proto::BoxFuture;
 
 pub use plan::{Move, Plan, Rewriter};
 pub use regions::place;
 use selection::Selection;
 pub use steps::{abandon, check, prepare, publish};
-pub use template::DatabaseCopy;
+pub use stored_oids::StoredOids;
+pub use template::{DatabaseCopy, RewrittenTables, template_at};
 
 /// A backup at the moment that is restored.
 #[derive(Clone)]
@@ -93,6 +95,19 @@ impl<'a> Restore<'a> {
 
     fn is_cluster(&self) -> bool {
         matches!(self.options.request, Request::Cluster)
+    }
+
+    /// What CREATE DATABASE asks for, if the source is a database of this cluster.
+    fn copy(&self) -> Option<&'a CopyRequest> {
+        if let Request::Copy(copy) = &self.options.request { Some(copy) } else { None }
+    }
+
+    /// The role of the cluster that one of the backup is. In a copy, its name may belong to another role by now (DC7).
+    fn live_role(&self, old: &RoleDescriptor) -> Option<&'a Arc<RoleDescriptor>> {
+        match self.copy().is_some() && !planted::on(Bug::CopyMatchesNames) {
+            true => self.live.role_by_id(old.id),
+            false => self.live.role(&old.name),
+        }
     }
 
     /// The role that takes the place of a missing owner: the restoring one, unless it was dropped meanwhile.

@@ -35,6 +35,10 @@ impl Occupied {
         }
         for (old, name) in &restore.selection.databases {
             let Some(database) = live.database(name) else { continue };
+            if restore.copy().is_some() {
+                let message = format!("database \"{name}\" already exists");
+                return Err(Error::new(sqlstate::DUPLICATE_DATABASE, message));
+            }
             if !restore.is_cluster() {
                 if database.id.0 >= FIRST_USER_ID {
                     return Err(exists(name));

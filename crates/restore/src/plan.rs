@@ -111,7 +111,7 @@ impl Plan {
             plan.moves.push(Move { from: part.span.clone(), to, is_rows });
         }
         for role in restore.backup().roles() {
-            let id = match restore.live.role(&role.name) {
+            let id = match restore.live_role(role) {
                 Some(live) => Some(live.id.0),
                 None if !restore.is_cluster() => None,
                 None if plan.keeps(role.id) => Some(role.id.0),
@@ -183,6 +183,11 @@ impl Plan {
 }
 
 impl Move {
+    /// The new storage.
+    pub fn storage(&self) -> u32 {
+        storage_of(&self.to)
+    }
+
     /// The group of the backup in whose shards the part lies.
     pub fn group(&self) -> Option<ShardGroup> {
         group_of(&self.from)

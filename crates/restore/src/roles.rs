@@ -22,12 +22,12 @@ pub(super) struct RoleMap {
 }
 
 impl RoleMap {
-    /// Roles are found by name. Only the restore of a cluster creates the others.
+    /// Roles are found by name, and for a copy by id. Only the restore of a cluster creates the others.
     pub fn new(restore: &Restore<'_>, plan: &Plan) -> RoleMap {
         let planned = plan.roles();
         let known = restore.backup().roles().filter_map(|role| {
             let created = || planned.get(role.id).filter(|_| restore.is_cluster());
-            Some((role.id, restore.live.role(&role.name).map(|live| live.id).or_else(created)?))
+            Some((role.id, restore.live_role(role).map(|live| live.id).or_else(created)?))
         });
         RoleMap { known: known.collect(), heir: restore.heir().id }
     }
@@ -100,7 +100,8 @@ pub(super) fn settle(
     }
     for (id, new) in restored {
         let Some(old) = backup.get(*id) else { continue };
-        let has_heir = old.owner() != new.owner();
+        let is_renamed = old.owner().and_then(|name| roles.get(backup.role(name)?.id)).is_some();
+        let has_heir = old.owner() != new.owner() && !is_renamed;
         let as_invoker = || {
             warning(format!(
                 "{} runs with the rights of its user, because its owner is missing",

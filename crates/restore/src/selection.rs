@@ -36,6 +36,11 @@ impl Selection {
         let mut selection = match &options.request {
             Request::Cluster => cluster(source, &contents.descriptors)?,
             Request::Databases { names, new_name } => databases(source, names, new_name.as_ref())?,
+            Request::Copy(copy) => {
+                let template = source.catalog.database_by_id(DescriptorId(copy.template));
+                let template = template.ok_or_else(|| super::damaged("the template"))?;
+                databases(source, std::slice::from_ref(&template.name), Some(&copy.name))?
+            }
             Request::Tables { tables, into_database } => {
                 relations(&source.catalog, options, tables, into_database.as_ref())?
             }

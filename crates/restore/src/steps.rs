@@ -9,6 +9,7 @@ use catalog::{Descriptor, FIRST_USER_ID, ObjectName, Reservation, Snapshot, keys
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::basics::error::from_txn;
+use exec_state::basics::planted::{self, Bug};
 use exec_state::node::Node;
 use exec_state::node::stored_catalog::{self, VERSION_WAIT_MAX, changed_concurrently};
 use exec_state::session::builds::ONLINE_INDEX_IDS;
@@ -20,7 +21,7 @@ use txn::RetryPolicy;
 
 use super::draft::Draft;
 use super::selection::Selection;
-use super::{Options, Plan, Request, Restore, Source, Within, contents};
+use super::{Options, Plan, Request, Restore, Source, Within, contents, template};
 
 /// The first ids of a plan and of a draft that are only tried out. No real object has such an id.
 const TRIAL_PLAN: u32 = 0x0e00_0000;
@@ -139,7 +140,8 @@ async fn prepare_once(
     tx.lock_catalog(VERSION_WAIT_MAX).await?;
     let live = tx.catalog.clone();
     let restore = Restore { source, options, selection, live: &live };
-    let taken = stored_catalog::take_ids_in(tx.system_keys(), floor, Plan::id_count(&restore)).await;
+    let count = Plan::id_count(&restore).saturating_add(template::draft_id_count(&restore));
+    let taken = stored_catalog::take_ids_in(tx.system_keys(), floor, count).await;
     let (unused, first) = taken.map_err(|error| from_txn(&error))?;
     let plan = Plan::new(&restore, first, unused);
     let groups = plan.groups();
@@ -173,7 +175,11 @@ async fn publish_once(
     require_reservation(&earlier, plan)?;
     let restore = Restore { source, options, selection, live: &earlier };
     let trial = Draft::new(&restore, plan, TRIAL_DRAFT)?;
-    let (first, id_count) = (node.catalog.take_ids(trial.id_count).await?, trial.id_count);
+    let id_count = trial.id_count;
+    let first = match restore.copy().is_some() && !planted::on(Bug::CopyRenumbers) {
+        true => template::first_draft_id(&restore, plan),
+        false => node.catalog.take_ids(id_count).await?,
+    };
     let mut warnings = contents::unmet_zones(node, &trial).await;
     lock_names(&mut tx, &trial).await?;
     let _tables = lock_tables(node, &trial).await?;

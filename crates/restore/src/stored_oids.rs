@@ -4,7 +4,7 @@
 //! decoded and encoded again. No expression is evaluated: `to_tsvector(language, body)` is the same for a configuration
 //! and its copy. Where something stored may depend on the number itself, all values stay as they are.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::Key;
@@ -14,7 +14,9 @@ use datum::composite::ROW_ARRAY_BITS;
 use datum::row::Decoder;
 use datum::stack::with_stack;
 use datum::text::objects::has_names;
-use datum::{Datum, Result, RowLayout, Type};
+use datum::{Datum, Result, RowLayout, Type, apart};
+use exec_state::transaction::Tx;
+use txn::Read;
 
 use super::draft::Draft;
 
@@ -26,6 +28,8 @@ pub struct StoredOids {
     indexes: Vec<(RowLayout, Decoder)>,
     /// The tables whose rows have them, with the layouts of these rows.
     tables: Vec<(Arc<TableDescriptor>, RowLayout)>,
+    /// The storages of `indexes`.
+    storages: BTreeSet<u32>,
 }
 
 impl StoredOids {
@@ -33,6 +37,7 @@ impl StoredOids {
     pub(super) fn new(draft: &Draft) -> Option<StoredOids> {
         let mut indexes = Vec::new();
         let mut tables = Vec::new();
+        let mut storages = BTreeSet::new();
         for table in draft.tables().filter_map(|table| draft.catalog.table_by_id(table.id)) {
             if depends_on_numbers(table) {
                 return None;
@@ -44,22 +49,52 @@ impl StoredOids {
                 }
                 let decoder = layout.decoder(None);
                 indexes.push((layout, decoder));
+                storages.insert(table.storage_id);
             }
         }
-        Some(StoredOids { ids: draft.ids.restored.clone(), indexes, tables })
+        Some(StoredOids { ids: draft.ids.restored.clone(), indexes, tables, storages })
+    }
+
+    /// The new storages in which anything changes.
+    pub fn storages(&self) -> &BTreeSet<u32> {
+        &self.storages
+    }
+
+    /// Adds what a key of the template becomes in the copy. `moved` is that key with its new prefix, and `tx` reads the
+    /// template.
+    ///
+    /// # Errors
+    /// XX001 if the value cannot be decoded; those of the transaction.
+    pub async fn copy(
+        &self,
+        tx: &mut Tx,
+        key: &Key,
+        (moved, value): (Key, Bytes),
+        copied: &mut Vec<(Key, Bytes)>,
+    ) -> Result<()> {
+        match self.table_of(&moved) {
+            // Its row may get another key, so it is copied with that row (LV2).
+            Some(_) if apart::column_of_key(moved.as_bytes()).is_some() => {}
+            Some((table, layout)) if apart::has_references(&value) => {
+                let whole = tx.whole_row(layout, key, value, Read::Query).await?;
+                let (key, whole) = self.rewrite(moved, whole)?;
+                let (row, values) = apart::divide(&key, whole, |column| table.may_store_apart(column))?;
+                copied.extend(values);
+                copied.push((key, row));
+            }
+            _ => copied.push(self.rewrite(moved, value)?),
+        }
+        Ok(())
     }
 
     /// For a key of the copy: its table and the layout of that table's rows, if [`StoredOids::rewrite`] changes these.
-    pub fn table_of(&self, key: &Key) -> Option<(&TableDescriptor, &RowLayout)> {
+    fn table_of(&self, key: &Key) -> Option<(&TableDescriptor, &RowLayout)> {
         let found = self.tables.iter().find(|(table, _)| table.spans().contains(key.as_bytes()));
         found.map(|(table, layout)| (&**table, layout))
     }
 
     /// The final form of a whole row or an index entry, whose key lies in the copy already.
-    ///
-    /// # Errors
-    /// XX001 if it cannot be decoded.
-    pub fn rewrite(&self, key: Key, value: Bytes) -> Result<(Key, Bytes)> {
+    fn rewrite(&self, key: Key, value: Bytes) -> Result<(Key, Bytes)> {
         let Some((layout, decoder)) = self.indexes.iter().find(|(layout, _)| layout.contains(key.as_bytes()))
         else {
             return Ok((key, value));

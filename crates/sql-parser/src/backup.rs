@@ -3,7 +3,7 @@
 
 use datum::{Error, Result};
 
-use super::ast::Operand;
+use super::ast::{JobStatement, Operand, Statement};
 use super::jobs::{KnownOption, syntax};
 use super::keywords::K;
 use super::parser::Parser;
@@ -61,6 +61,24 @@ impl Parser<'_> {
         let detached = flags.contains(&DETACHED.0);
         flags.retain(|flag| *flag != DETACHED.0);
         Ok(JobCommand::Restore { targets, flags, detached })
+    }
+
+    /// The clause AS OF SYSTEM TIME at the end of CREATE DATABASE.
+    pub(crate) fn copy_database(
+        &mut self,
+        name: String,
+        options: Vec<(String, String)>,
+    ) -> Result<Statement> {
+        if !options
+            .iter()
+            .any(|(option, value)| option == "template" && !value.eq_ignore_ascii_case("default"))
+        {
+            return Err(syntax("AS OF SYSTEM TIME needs a TEMPLATE").at(self.pos() as usize));
+        }
+        let mut operands = Vec::new();
+        self.as_of(&mut operands)?;
+        let command = JobCommand::CopyDatabase { name, options };
+        Ok(Statement::Job(Box::new(JobStatement { command, operands })))
     }
 
     pub(super) fn create_schedule(

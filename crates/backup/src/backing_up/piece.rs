@@ -9,11 +9,12 @@ use catalog::streams::RowNote;
 use jobs::{PieceRun, Result, decode, encode};
 use proto::ShardFilter;
 use serde::{Deserialize, Serialize};
-use txn::{ExportOptions, ExportStream, ScanOptions, Transaction};
+use txn::{ExportOptions, ExportStream};
 
 use super::Details;
 use super::events::{TableWrite, Tally};
 use crate::error::OrJobError as _;
+use crate::scan::Scan;
 use crate::{Service, spans};
 
 base::threshold! {
@@ -67,12 +68,8 @@ impl Service {
             export: None,
             page: VecDeque::new(),
         };
-        let mut state = State {
-            txn: self.node().coordinator.read_at(details.oldest()).await?,
-            spans: spans::hulls(&fresh, usize::MAX).into(),
-            wanted: (fresh, SpanCursor::default()),
-            page: VecDeque::new(),
-        };
+        let mut state =
+            State { scan: Scan::new(self, fresh, details.oldest()).await?, page: VecDeque::new() };
         let prefix = format!("{}-{:016x}", run.number(), run.attempt());
         let mut writer = collection.writer(&details.layer, prefix, details.target.key.clone());
         let (mut cursor, mut tally, mut sum) =
@@ -189,29 +186,19 @@ impl Changes {
     }
 }
 
-/// The keys and values of some spans at one timestamp.
+/// The keys and values of the fresh spans.
 struct State {
-    txn: Transaction,
-    spans: VecDeque<Span>,
-    /// The scans of system keys and of large values cover more than these.
-    wanted: (Vec<Span>, SpanCursor),
+    scan: Scan,
     page: VecDeque<Entry>,
 }
 
 impl State {
     /// Reads on until it has entries, or has ended.
     async fn fill(&mut self) -> Result<()> {
-        let options = ScanOptions { untracked: true, ..ScanOptions::default() };
-        while self.page.is_empty() && !self.spans.is_empty() {
-            let rows = self.txn.next_rows(&mut self.spans, &options).await?;
-            let (spans, cursor) = &mut self.wanted;
-            let wanted = rows.into_iter().filter(|(key, _)| cursor.find(spans, |span| span, key).is_some());
-            self.page.extend(wanted.map(|(key, value)| Entry {
-                key,
-                commit_ts: Timestamp::ZERO,
-                value: Some(value),
-            }));
-            admission::yield_point().await;
+        while self.page.is_empty() {
+            let Some(rows) = self.scan.next_rows().await? else { break };
+            let entry = |(key, value)| Entry { key, commit_ts: Timestamp::ZERO, value: Some(value) };
+            self.page.extend(rows.into_iter().map(entry));
         }
         Ok(())
     }

@@ -14,6 +14,7 @@ use super::Input;
 use super::writer::Writer;
 use crate::Service;
 use crate::error::OrJobError as _;
+use crate::scan::Scan;
 
 base::threshold! {
     /// The bytes of rows per second that each node writes for restores; 0 means no limit.
@@ -49,11 +50,17 @@ struct Batch {
     ends_storage: bool,
 }
 
+/// Where the rows of a piece come from.
+pub(crate) enum RowSource {
+    Backup(Merge),
+    Template(Scan),
+}
+
 struct Batches<'a> {
     service: &'a Service,
     plan: &'a Plan,
     rewriter: Rewriter,
-    merge: Merge,
+    source: RowSource,
     rows: VecDeque<(Key, Bytes)>,
     cursor: SpanCursor,
 }
@@ -67,17 +74,33 @@ impl Service {
         at: Timestamp,
     ) -> Result<Totals> {
         let whole: Span = decode(run.input())?;
-        let mut progress: Progress =
-            run.checkpoint().map(|bytes| decode(bytes)).transpose()?.unwrap_or_default();
-        let left = Span::new(progress.resume.clone().max(whole.start.clone()), whole.end.clone());
         let files = input.path.iter().take(1).flat_map(|layer| layer.manifest.data_files());
         let file_ends: Vec<&Key> =
             files.map(|file| &file.last).filter(|last| whole.contains(last.as_bytes())).collect();
+        let fraction = |resume: &Key, _: u64| {
+            file_ends.partition_point(|last| *last < resume) as f64 / (file_ends.len() + 1) as f64
+        };
+        let left = span_left(run)?;
+        let merge = input.collection.merge(&input.path, Contents::Data, &left, at).await.or_job_error()?;
+        self.write_rows(run, plan, plan.rewriter(&input.source)?, RowSource::Backup(merge), &fraction).await
+    }
+
+    /// Writes the rows of [`span_left`], and reads all rows of the piece back. `fraction` tells how far the piece is,
+    /// from the next key and the bytes so far.
+    pub(crate) async fn write_rows(
+        &self,
+        run: &PieceRun,
+        plan: &Plan,
+        rewriter: Rewriter,
+        source: RowSource,
+        fraction: &(dyn Fn(&Key, u64) -> f64 + Sync),
+    ) -> Result<Totals> {
+        let mut progress = Progress::of(run)?;
         let mut batches = Batches {
             service: self,
             plan,
-            rewriter: plan.rewriter(&input.source)?,
-            merge: input.collection.merge(&input.path, Contents::Data, &left, at).await.or_job_error()?,
+            rewriter,
+            source,
             rows: VecDeque::new(),
             cursor: SpanCursor::default(),
         };
@@ -85,25 +108,28 @@ impl Service {
         while let Some(batch) = batches.next().await? {
             writer.write(&batch.rows, batch.ends_storage).await?;
             progress.add(&batch, plan);
-            run.report(
-                file_ends.partition_point(|last| **last < batch.last) as f64 / (file_ends.len() + 1) as f64,
-            );
+            run.report(fraction(&progress.resume, progress.totals.bytes));
             unsaved += batch.bytes;
-            if unsaved >= input.collection.limits.file_bytes {
+            if unsaved >= self.parts.limits.file_bytes {
                 writer.flush().await?;
                 run.save(encode(&progress)).await?;
                 unsaved = 0;
             }
         }
         writer.flush().await?;
-        self.read_back(&progress).await?;
+        let written = progress.written.into_iter().map(|(_, span)| span).collect();
+        self.read_back(written, progress.sum).await?;
         Ok(progress.totals)
     }
 
+    /// Waits until `restore.max_rate` allows these bytes.
+    pub(crate) async fn pay_for_rows(&self, bytes: u64) {
+        self.restore_rate.pay(bytes, || RATE.get()).await;
+    }
+
     /// B10: the new place has exactly what was written, also by earlier attempts.
-    async fn read_back(&self, progress: &Progress) -> Result<()> {
+    pub(crate) async fn read_back(&self, mut left: VecDeque<Span>, written: Sum) -> Result<()> {
         let mut found = Sum::default();
-        let mut left: VecDeque<Span> = progress.written.iter().map(|(_, span)| span.clone()).collect();
         let untracked = ScanOptions { untracked: true, ..ScanOptions::default() };
         // A transaction for each page, because nothing protects an old snapshot from garbage collection.
         while !left.is_empty() {
@@ -114,8 +140,8 @@ impl Service {
             rows.iter().for_each(|(key, value)| found.add(key, value));
             admission::yield_point().await;
         }
-        if found != progress.sum {
-            let (found, written) = (found.count, progress.sum.count);
+        if found != written {
+            let (found, written) = (found.count, written.count);
             return Err(catalog::corrupt(format!(
                 "the restore has written {written} keys, and read back {found} others"
             ))
@@ -125,7 +151,26 @@ impl Service {
     }
 }
 
+/// The keys of a piece that no earlier attempt has finished.
+pub(crate) fn span_left(run: &PieceRun) -> Result<Span> {
+    let whole: Span = decode(run.input())?;
+    Ok(Span::new(Progress::of(run)?.resume.max(whole.start), whole.end))
+}
+
+impl RowSource {
+    async fn next_rows(&mut self) -> Result<Option<Vec<(Key, Bytes)>>> {
+        match self {
+            RowSource::Backup(merge) => merge.next_rows().await.or_job_error(),
+            RowSource::Template(scan) => scan.next_rows().await,
+        }
+    }
+}
+
 impl Progress {
+    fn of(run: &PieceRun) -> Result<Progress> {
+        Ok(run.checkpoint().map(|bytes| decode(bytes)).transpose()?.unwrap_or_default())
+    }
+
     fn add(&mut self, batch: &Batch, plan: &Plan) {
         let mut done = 0;
         for run in batch.moves.chunk_by(|a, b| a == b) {
@@ -156,7 +201,7 @@ impl Batches<'_> {
             .is_none_or(|batch| batch.bytes < BATCH_BYTES.get() && batch.rows.len() < keys_max)
         {
             let Some((key, value)) = self.rows.pop_front() else {
-                let Some(rows) = self.merge.next_rows().await.or_job_error()? else { break };
+                let Some(rows) = self.source.next_rows().await? else { break };
                 self.rows = rows.into();
                 continue;
             };
@@ -186,7 +231,7 @@ impl Batches<'_> {
             batch.last = key;
         }
         if let Some(batch) = &batch {
-            self.service.restore_rate.pay(batch.bytes as u64, || RATE.get()).await;
+            self.service.pay_for_rows(batch.bytes as u64).await;
         }
         Ok(batch)
     }

@@ -8,13 +8,13 @@ use txn::{ExistingKeys, LoadError, LoadOptions, LoadSplits, Loader};
 use crate::Service;
 
 /// Writes sorted blocks.
-pub(super) struct Writer<'a> {
+pub(crate) struct Writer<'a> {
     run: &'a PieceRun,
     loader: Loader,
 }
 
 impl<'a> Writer<'a> {
-    pub(super) fn new(service: &Service, run: &'a PieceRun) -> Writer<'a> {
+    pub(crate) fn new(service: &Service, run: &'a PieceRun) -> Writer<'a> {
         let node = service.node();
         let range_bytes = node.default_zone().range_max_bytes / 2;
         let options = LoadOptions {
@@ -28,7 +28,7 @@ impl<'a> Writer<'a> {
     }
 
     /// With `ends_storage`, the keys of other tables may lie between these rows and the next ones.
-    pub(super) async fn write(&mut self, rows: &[(Key, Bytes)], ends_storage: bool) -> Result<()> {
+    pub(crate) async fn write(&mut self, rows: &[(Key, Bytes)], ends_storage: bool) -> Result<()> {
         let loader = &mut self.loader;
         let adding = async {
             for (key, value) in rows {
@@ -41,7 +41,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Waits until all rows so far are durable.
-    pub(super) async fn flush(&mut self) -> Result<()> {
+    pub(crate) async fn flush(&mut self) -> Result<()> {
         let flushed = self.loader.flush().await.map(drop);
         self.conclude(flushed).await
     }

@@ -1,6 +1,20 @@
 //! Planted bugs of sessions, which [`base::planted`] explains.
 
 base::planted_bugs! {
+    /// Against DC1: each piece of a copy reads the template at its own time.
+    CopyReadsPresent,
+    /// Against DC2: the objects of a copy get other OIDs than its rows were written with.
+    CopyRenumbers,
+    /// Against DC3: a role copies a template to which it cannot connect.
+    CopyWithoutConnect,
+    /// Against DC4: the row TTL of a copy is not paused.
+    CopyRunsTtl,
+    /// Against DC5: the job of a copy goes on when its statement is cancelled.
+    CopyOutlastsStatement,
+    /// Against DC6: all roles can connect to a copy.
+    CopyIsOpen,
+    /// Against DC7: a copy finds its roles by name.
+    CopyMatchesNames,
     /// A retried transaction continues although its results differ.
     ReplayWithoutComparing,
     /// A replay gets new values from random, nextval and similar functions.

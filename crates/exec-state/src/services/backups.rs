@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use ::jobs::{JobId, JobStatus, ScheduleStatus};
+use ::jobs::{JobId, JobStatus, ScheduleStatus, Submission};
 use base::Timestamp;
 use catalog::backup::Scope;
 use datum::Result;
@@ -24,6 +24,9 @@ pub trait Backups: Send + Sync {
 
     /// Starts the job of RESTORE.
     fn restore(&self, caller: Caller, restore: Restore) -> BoxFuture<'_, Result<JobId>>;
+
+    /// Starts the job of CREATE DATABASE … TEMPLATE.
+    fn copy_database(&self, caller: Caller, copy: TemplateCopy) -> BoxFuture<'_, Result<Submission>>;
 
     /// The result of one of these jobs that has succeeded.
     ///
@@ -107,6 +110,17 @@ pub struct Restore {
     pub backup: Option<String>,
     /// The wanted moment. It may be any timestamp, also one in the future.
     pub as_of: Option<Timestamp>,
+}
+
+/// The copy of a database by a job.
+#[derive(Clone, Debug)]
+pub struct TemplateCopy {
+    /// The template, and the new database.
+    pub request: crate::services::restore_options::CopyRequest,
+    /// AS OF SYSTEM TIME. It is not in the future.
+    pub as_of: Option<Timestamp>,
+    /// It gets no job while another copy of the role has not ended (DC5).
+    pub takes_turns: bool,
 }
 
 /// A new schedule of backups.

@@ -138,6 +138,7 @@ pub fn fields(command: &JobCommand) -> Option<Vec<Field>> {
             return Some(vec![Field::computed(name, setting_type(name).into())]);
         }
         C::SetClusterSetting(_)
+        | C::CopyDatabase { .. }
         | C::ControlJob(_)
         | C::ControlSchedule { .. }
         | C::CreateConnection(_)

@@ -21,6 +21,40 @@ pub enum Request {
         /// `into_db`.
         into_database: Option<String>,
     },
+    /// CREATE DATABASE … TEMPLATE. Its job stores only the [`CopyRequest`].
+    Copy(CopyRequest),
+}
+
+/// The copy of a database of this cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CopyRequest {
+    /// The id of the template.
+    pub template: u32,
+    /// The name of the copy.
+    pub name: String,
+    /// The id of the role that owns the copy.
+    pub owner: u32,
+    /// IS_TEMPLATE.
+    pub is_template: bool,
+    /// ALLOW_CONNECTIONS false.
+    pub is_closed: bool,
+    /// CONNECTION LIMIT.
+    pub connection_limit: Option<u32>,
+}
+
+impl From<CopyRequest> for Options {
+    /// No role has the empty name, so root gets the objects of dropped roles (DC7).
+    fn from(copy: CopyRequest) -> Options {
+        Options {
+            request: Request::Copy(copy),
+            database: String::new(),
+            search_path: Vec::new(),
+            role: String::new(),
+            skip_missing_foreign_keys: false,
+            skip_missing_sequences: false,
+            skip_missing_views: false,
+        }
+    }
 }
 
 /// One table of RESTORE TABLE. Names have one to three parts, as they were typed.

@@ -222,6 +222,9 @@ impl Session {
                 }
                 Err(failure) => failure,
             };
+            if self.is_copying() {
+                return Err(boxed(self.stop_copy(failure)).await);
+            }
             if let StatementKind::Job(_) = kind {
                 return Err(self.job_error(failure));
             }

@@ -69,6 +69,15 @@ impl Backups for Fake {
         self.start(call, caller, restore.from.url)
     }
 
+    fn copy_database(
+        &self,
+        caller: Caller,
+        copy: exec::backups::TemplateCopy,
+    ) -> BoxFuture<'_, Result<jobs::Submission>> {
+        let started = self.start(format!("{copy:?}"), caller, Secret(String::new()));
+        Box::pin(async move { started.await.map(jobs::Submission::Created) })
+    }
+
     fn totals(&self, _: &JobStatus) -> Result<Totals> {
         Ok(Totals { rows: 3, index_entries: 4, bytes: 5, moment: MOMENT })
     }

@@ -18,6 +18,11 @@ pub enum JobCommand {
         flags: Vec<&'static str>,
         detached: bool,
     },
+    /// CREATE DATABASE … AS OF SYSTEM TIME.
+    CopyDatabase {
+        name: String,
+        options: Vec<(String, String)>,
+    },
     /// `is_always_full` is FULL BACKUP ALWAYS.
     CreateSchedule {
         targets: Targets,
@@ -170,6 +175,7 @@ impl JobCommand {
         match self {
             JobCommand::Backup { .. } => "BACKUP",
             JobCommand::Restore { .. } => "RESTORE",
+            JobCommand::CopyDatabase { .. } => "CREATE DATABASE",
             JobCommand::CreateSchedule { .. } => "CREATE SCHEDULE",
             JobCommand::Changefeed { has_sink: true, .. } => "CREATE CHANGEFEED",
             JobCommand::Changefeed { has_sink: false, .. } => "EXPERIMENTAL CHANGEFEED",

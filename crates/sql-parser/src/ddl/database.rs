@@ -30,7 +30,7 @@ const FIXED: &[&str] = &[
 impl Parser<'_> {
     pub(super) fn database_options(&mut self, creates: bool) -> Result<Vec<(String, String)>> {
         let mut out: Vec<(String, String)> = Vec::new();
-        while matches!(self.peek().tok, Tok::Word) {
+        while matches!(self.peek().tok, Tok::Word) && !self.system_time_follows() {
             let regions = self.region_options()?;
             if !regions.is_empty() {
                 out.extend(regions);

@@ -95,6 +95,9 @@ impl Parser<'_> {
                 let name = self.col_id()?;
                 self.eat(K::WITH);
                 let options = self.database_options(true)?;
+                if self.system_time_follows() {
+                    return self.copy_database(name.text.to_string(), options);
+                }
                 Ok(Statement::CreateDatabase { name, options })
             }
             K::ROLE | K::USER | K::GROUP => {

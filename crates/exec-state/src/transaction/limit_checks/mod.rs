@@ -21,11 +21,16 @@ use sql::StatementKind;
 
 use crate::node::Node;
 use crate::session::builds::OwnedJob;
-use crate::session::limits::{Committing, Limit, LimitKind, Meter, SessionLimits};
+use crate::session::limits::{Committing, Limit, LimitKind, Meter, Room, SessionLimits};
 use crate::transaction::Tx;
 
 /// A commit up to this size does not wait with its locks, if its transaction has waited before its first write.
 const SMALL_COMMIT_BYTES: u64 = 8 << 10;
+
+/// The bytes of a database that a job is copying. They count for `storage_limit` until they can be measured.
+pub struct CopyRoom {
+    _rooms: Vec<Room>,
+}
 
 impl SessionLimits {
     /// Waits before a statement of the client that is no transaction control.
@@ -105,26 +110,46 @@ impl SessionLimits {
                 return Ok(());
             }
             let Ok(built @ 1..) = measure::built_bytes(node, &jobs).await else { return Ok(()) };
-            for limit in &limits {
-                match measure::take_room(node, limit, built, false).await {
-                    Ok(Some(room)) => room.give_back(),
-                    Err(error) if error.code() == sqlstate::CONFIGURATION_LIMIT_EXCEEDED => {
-                        return Err(error);
-                    }
-                    Ok(None) | Err(_) => {}
-                }
-            }
+            check_room(node, &limits, built).await
+        })
+    }
+
+    /// Before a job copies a database of about this size: checks the stored bytes, and pays for the rates of writes.
+    ///
+    /// # Errors
+    /// 53400 above a `storage_limit`.
+    pub fn pay_for_copy<'a>(&'a self, node: &'a Node, bytes: u64) -> BoxFuture<'a, Result<()>> {
+        let limits = self.in_all_databases();
+        Box::pin(async move {
+            check_room(node, &limits, bytes.max(1)).await?;
+            self.pay_rates(&limits, bytes).await;
             Ok(())
         })
+    }
+
+    /// Counts the bytes of a copy as stored while its job runs.
+    ///
+    /// # Errors
+    /// 53400 above a `storage_limit`.
+    pub fn room_for_copy<'a>(&self, node: &'a Node, bytes: u64) -> BoxFuture<'a, Result<CopyRoom>> {
+        let limits = self.in_all_databases();
+        Box::pin(async move { Ok(CopyRoom { _rooms: take_rooms(node, &limits, bytes.max(1)).await? }) })
+    }
+
+    /// The limits that hold in a new database. Those of the session's database would stop the writers of a template.
+    fn in_all_databases(&self) -> Vec<Arc<Limit>> {
+        self.state.lock().limits.iter().filter(|limit| limit.database.is_none()).cloned().collect()
     }
 
     /// Waits for the rates of writes, and pays for bytes that a job is about to write.
     pub fn before_job_writes(&self, bytes: u64) -> BoxFuture<'_, ()> {
         let limits = self.state.lock().limits.clone();
-        Box::pin(async move {
-            self.wait_for_rates(&limits, bytes, false).await;
-            rates(&limits).into_iter().for_each(|rate| rate.charge(bytes as f64));
-        })
+        Box::pin(async move { self.pay_rates(&limits, bytes).await })
+    }
+
+    async fn pay_rates(&self, limits: &[Arc<Limit>], bytes: u64) {
+        self.wait_for_rates(limits, bytes, false).await;
+        rates(limits).into_iter().for_each(|rate| rate.charge(bytes as f64));
     }
 
     async fn wait_for_rates(&self, limits: &[Arc<Limit>], bytes: u64, is_urgent: bool) {
@@ -133,6 +158,27 @@ impl SessionLimits {
             rate.turn(self.pid, bytes as f64, is_urgent, || false).await;
         }
     }
+}
+
+async fn check_room(node: &Node, limits: &[Arc<Limit>], bytes: u64) -> Result<()> {
+    take_rooms(node, limits, bytes).await?.into_iter().for_each(Room::give_back);
+    Ok(())
+}
+
+/// Passes over a limit that cannot be measured now.
+async fn take_rooms(node: &Node, limits: &[Arc<Limit>], bytes: u64) -> Result<Vec<Room>> {
+    let mut rooms = Vec::new();
+    for limit in limits {
+        match measure::take_room(node, limit, bytes, false).await {
+            Ok(room) => rooms.extend(room),
+            Err(error) if error.code() == sqlstate::CONFIGURATION_LIMIT_EXCEEDED => {
+                rooms.into_iter().for_each(Room::give_back);
+                return Err(error);
+            }
+            Err(_) => {}
+        }
+    }
+    Ok(rooms)
 }
 
 fn rates(limits: &[Arc<Limit>]) -> Vec<&FairRate> {

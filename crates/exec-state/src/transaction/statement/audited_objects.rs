@@ -3,7 +3,7 @@
 use catalog::access::Privileges;
 use catalog::names::quote;
 use catalog::{AUDIT_LOG, DescriptorId, Snapshot};
-use sql::statement::{CommentObject, DropObject, GrantObjects, NewName, ZoneOf};
+use sql::statement::{CommentObject, DropObject, GrantObjects, JobCommand, NewName, ZoneOf};
 use sql::{Statement, Uses};
 
 use crate::session::audit_classes::{Class, Classes};
@@ -131,6 +131,10 @@ pub fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         | S::AlterRole { name, .. }
         | S::RenameRole { name, .. }
         | S::AlterRoleSet { name: Some(name), .. } => plain(name),
+        S::Job(job) => match &job.command {
+            JobCommand::CopyDatabase { name, .. } => plain(name),
+            _ => Default::default(),
+        },
         S::Owned { roles, .. } => (Vec::new(), roles.iter().map(|role| quote(role)).collect()),
         S::AlterLargeObject { oid, .. } => (Vec::new(), vec![oid.to_string()]),
         S::Grant(grant) => match &grant.objects {

@@ -145,6 +145,7 @@ impl JobRequest {
                 };
                 started(node.backups()?.restore(self.caller(), restore).await?, *detached)
             }
+            C::CopyDatabase { .. } => return Err(Error::internal("the session makes a copy itself")),
             C::CreateSchedule { targets, revision_history, standby, is_always_full, if_exists } => {
                 let backup = self.backup(targets, *revision_history).await?;
                 let schedule = self.new_schedule(backup, *standby, *is_always_full, *if_exists)?;

@@ -27,6 +27,8 @@ pub(in crate::session) enum Outstanding {
     Request,
     /// The job that it waits for.
     Job(JobId),
+    /// The copy of a database, which must be stopped too. `None` until its job is known.
+    Copy(Option<JobId>),
 }
 
 /// What one of these statements returns.
@@ -40,10 +42,10 @@ fn is_feed_to_client(command: &JobCommand) -> bool {
 }
 
 /// Shows a wait event until it is dropped.
-struct WaitEvent(Arc<SessionShared>);
+pub(super) struct WaitEvent(Arc<SessionShared>);
 
 impl WaitEvent {
-    fn begin(shared: Arc<SessionShared>) -> WaitEvent {
+    pub(super) fn begin(shared: Arc<SessionShared>) -> WaitEvent {
         shared.set_activity(|activity| activity.awaits_job = true);
         WaitEvent(shared)
     }
@@ -87,11 +89,18 @@ impl Session {
         }
         self.check_job_command(command)?;
         let request = JobRequest::new(self.statement_session(), statement, parsed, params)?;
-        if let (JobCommand::Backup { .. } | JobCommand::Changefeed { .. }, Some(at)) =
-            (command, request.as_of)
+        if let (
+            JobCommand::Backup { .. } | JobCommand::Changefeed { .. } | JobCommand::CopyDatabase { .. },
+            Some(at),
+        ) = (command, request.as_of)
         {
             self.refuse_future(at)?;
             self.wait_until_past(at).await?;
+        }
+        if let JobCommand::CopyDatabase { name, options } = command {
+            let statement = sql::Statement::CreateDatabase { name: name.clone(), options: options.clone() };
+            self.copy_by_job(&statement, prepared, request.as_of).await?;
+            return Ok(JobRows::Ready(Vec::new()));
         }
         let has_effect = !command.only_shows() && !is_feed_to_client(command);
         self.outstanding = has_effect.then_some(Outstanding::Request);
@@ -126,7 +135,7 @@ impl Session {
     pub(in crate::session) fn job_error(&mut self, mut error: Error) -> Error {
         match self.outstanding.take() {
             None if error.code() != sqlstate::STATEMENT_COMPLETION_UNKNOWN => error,
-            None | Some(Outstanding::Request) => error
+            None | Some(Outstanding::Request | Outstanding::Copy(_)) => error
                 .detail("The statement may have taken effect.")
                 .hint("See SHOW JOBS, SHOW SCHEDULES, SHOW EXTERNAL CONNECTIONS or SHOW CLUSTER SETTINGS."),
             Some(Outstanding::Job(JobId(id))) => {
@@ -137,7 +146,11 @@ impl Session {
     }
 
     /// Returns 25001 unless the statement is alone in its transaction. Then ends what Parse may have begun for others.
-    fn leave_transaction_for(&mut self, command: &JobCommand, is_alone_in_text: bool) -> Result<()> {
+    pub(super) fn leave_transaction_for(
+        &mut self,
+        command: &JobCommand,
+        is_alone_in_text: bool,
+    ) -> Result<()> {
         let what = command.tag();
         let refuse = |why: &str| Err(Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, format!("{what} {why}")));
         if self.nesting.depth > 0 {
@@ -181,7 +194,9 @@ impl Session {
                 JobCommand::ShowSchedules | JobCommand::ShowBackupSchedules | JobCommand::ShowSchedule
             );
         if !is_public && !self.statement_session().rights.user.unrestricted {
-            return Err(denied(format!("must be superuser to run {}", command.tag())));
+            let clause =
+                if matches!(command, JobCommand::CopyDatabase { .. }) { " AS OF SYSTEM TIME" } else { "" };
+            return Err(denied(format!("must be superuser to run {}{clause}", command.tag())));
         }
         if self.shared.is_read_only()
             && !command.only_shows()

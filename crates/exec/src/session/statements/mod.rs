@@ -1,6 +1,7 @@
 //! The statements that a session runs itself, without a plan of operators or around one.
 
 pub(super) mod backup_names;
+mod copy_database;
 pub(super) mod cursor;
 mod cursor_positions;
 pub(super) mod explain;

@@ -288,6 +288,11 @@ impl Session {
     ) -> BoxFuture<'a, Result<String>> {
         let (prepared, params) = (portal.prepared.clone(), portal.params.clone());
         Box::pin(async move {
+            if matches!(statement, Statement::CreateDatabase { .. })
+                && exec_operators::dml::boxed(self.copy_by_job(statement, &prepared, None)).await?
+            {
+                return Ok(tag.to_owned());
+            }
             let first = self.tx.as_ref().map_or(0, |tx| tx.written_descriptors().len());
             if let Some(tx) = &mut self.tx {
                 if tx.effects.online.draft.is_some() {
