@@ -273,6 +273,11 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("first-span-only", "--faults hand-over --workloads backup,tenants", || {
         std::mem::forget(backup::planted::plant(backup::planted::Bug::FirstSpanOnly));
     }),
+    ("copy-reads-present", "--faults hand-over --workloads copies", || exec(exec::planted::Bug::CopyReadsPresent)),
+    ("copy-renumbers", "--faults hand-over --workloads copies", || exec(exec::planted::Bug::CopyRenumbers)),
+    ("copy-outlasts-statement", "--faults hand-over --workloads copies", || {
+        exec(exec::planted::Bug::CopyOutlastsStatement)
+    }),
     ("manifest-before-files", "--faults hand-over --workloads backup", || {
         std::mem::forget(backup_files::planted::plant(backup_files::planted::Bug::ManifestBeforeFiles));
     }),

@@ -12,6 +12,7 @@ mod bulk;
 mod causality;
 mod claims;
 mod commutative;
+mod copies;
 mod count;
 mod counter;
 mod ddl;
@@ -165,6 +166,8 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),
     // It would change the events of the seeds that have it, so it runs only if it is named.
     ("limits", |_| false, || Box::new(limits::Limits::default())),
+    // Other workloads do not expect further databases, so it runs only if it is named.
+    ("copies", |_| false, || Box::new(copies::Copies::default())),
     // It needs the fault `ambush`, so it runs only if it is named.
     ("stranded", |_| false, || Box::new(stranded::Stranded::default())),
 ];
