@@ -4,6 +4,7 @@ import itertools
 import json
 import threading
 
+import psycopg
 import pytest
 from recipe import CLIENTS, LEVELS, Recipe, choose_level, rows, together
 
@@ -16,6 +17,47 @@ def follow(request, database, monkeypatch):
     monkeypatch.setenv("DATABASE_URL", database)
     yield lambda page: Recipe(page, database)
     rows(database, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database()")
+
+
+@pytest.fixture(params=LEVELS)
+def follow_in_shop(request, start, monkeypatch):
+    """For a page that makes databases and roles: it gets a node of its own, and a database that has a session."""
+    node = start()
+    node.sql("CREATE DATABASE shop")
+    choose_level(node.url("shop"), request.param)
+    monkeypatch.setenv("DATABASE_URL", node.url("shop"))
+    with node.connect(dbname="shop"):
+        yield lambda page: (Recipe(page, node.url("shop")), node)
+
+
+def test_masked_copy(follow_in_shop):
+    page, node = follow_in_shop("masked-copy")
+    page.rows("INSERT INTO customers SELECT i, 'Real Name', 'real' || i || '@example.org', 'DE' FROM generate_series(3, 300) i")
+    page.rows("ANALYZE")
+    page.refresh_staging()
+
+    def as_developer(database):
+        return psycopg.connect(node.url(database, "developer"), options="-c enforce_privileges=on", autocommit=True)
+
+    with as_developer("staging") as developer:
+        assert developer.execute("SELECT count(DISTINCT email) FROM customers").fetchall() == [(300,)]
+        for view in "customers", "pg_stats":
+            assert "real" not in str(developer.execute(f"TABLE {view}").fetchall()).lower()
+        [(copied,)] = node.sql("SELECT max(ended) FROM holdfast_jobs WHERE kind = 'copy database'")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            developer.execute(f"SELECT * FROM customers AS OF SYSTEM TIME '{copied}'")
+    with pytest.raises(psycopg.OperationalError, match="permission denied"):
+        as_developer("shop")
+    assert page.rows("SELECT count(*) FROM customers WHERE name = 'Real Name'") == [(298,)]
+
+
+def test_rehearsal(follow_in_shop):
+    page, node = follow_in_shop("rehearsal")
+    before = page.rows("TABLE orders")
+    assert page.rehearse("DROP TABLE orders") == "passed"
+    assert page.rehearse("ALTER TABLE orders ALTER code TYPE int USING code::int") == "failed with 22P02"
+    assert page.rows("TABLE orders") == before
+    assert node.sql("SELECT FROM pg_database WHERE datname = 'rehearsal'") == []
 
 
 def test_payment(follow):

@@ -43,15 +43,17 @@ def test_copies_are_independent_of_their_template(node, database):
 
 
 @pytest.mark.long
-def test_a_template_needs_no_other_sessions_and_the_same_locale(node, database):
+def test_a_template_needs_the_same_locale_and_unless_a_job_copies_it_no_other_sessions(node, database):
     name = database.rpartition("/")[2]
     create = f"CREATE DATABASE {name}_copy TEMPLATE {name}"
     with psycopg.connect(database, autocommit=True) as session:
         session.execute("CREATE TABLE t (); CREATE TEMP TABLE own ()")
-        assert "is being accessed by other users" in psql(node.url(), "-c", create, check=False)
+        assert "is being accessed by other users" in psql(node.url(), "-c", f"SELECT 1; {create}", check=False)
         assert "incompatible" in psql(node.url(), "-c", f"{create} LOCALE 'de_DE.UTF-8'", check=False)
         session.execute(create)
-    assert psql(f"{database}_copy", "-c", "SELECT relname FROM pg_stat_user_tables") == "t\n"
+        psql(node.url(), "-c", f"CREATE DATABASE {name}_job TEMPLATE {name}")
+    for suffix in "copy", "job":
+        assert psql(f"{database}_{suffix}", "-c", "SELECT relname FROM pg_stat_user_tables") == "t\n"
 
 
 def test_is_template_lets_others_copy_and_prevents_a_drop(start):

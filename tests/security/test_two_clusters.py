@@ -97,6 +97,7 @@ WORK = [
     "CREATE EXTERNAL CONNECTION vault AS 'nodelocal://1/$secret'",
     "BACKUP TABLE closed INTO 'external://vault' WITH encryption_passphrase = '$secret'",
     "CREATE PUBLICATION everything FOR ALL TABLES",
+    "CREATE DATABASE copied TEMPLATE elsewhere",
 ]
 OPEN_TRANSACTION = "SELECT '$secret' FROM closed WHERE amount = $number FOR UPDATE"
 
@@ -195,6 +196,13 @@ class Reader:
         for statement in sorted(set(re.findall(r"\bSHOW(?: [A-Z]+\b)+", manual))):
             self.ask(statement, statement, alone=True)
 
+    def ask_about_copies(self):
+        self.ask(f"CREATE DATABASE mine TEMPLATE holdfast AS OF SYSTEM TIME {self.moment}", alone=True)
+        self.ask("CREATE DATABASE mine TEMPLATE elsewhere", alone=True)
+        for database in "copied", "copied_by_job":
+            with pytest.raises(psycopg.OperationalError, match="permission denied"):
+                psycopg.connect(self.node.url(database, user="reader", password="p"))
+
     def call_functions(self):
         functions = self.rows("""SELECT proname, provolatile = 'i', ARRAY(SELECT format_type(t, NULL) FROM unnest(proargtypes::oid[]) t) FROM pg_proc
                                  WHERE pronamespace = 'pg_catalog'::regnamespace AND prokind = 'f' ORDER BY oid""")
@@ -266,6 +274,7 @@ def reader_of(secrets, folder):
         with psycopg.connect(node.url("elsewhere"), autocommit=True) as elsewhere:
             elsewhere.execute(filled(f"CREATE TABLE $secret {COLUMNS}; INSERT INTO $secret {ROWS}; GRANT SELECT ON $secret, pg_largeobject TO PUBLIC"))
             elsewhere.execute("ANALYZE")
+            root.execute("CREATE DATABASE copied_by_job TEMPLATE elsewhere")
         root.execute(filled(BEFORE))
         root.execute("ANALYZE")
         [moment] = root.execute("SELECT cluster_logical_timestamp()").fetchone()
@@ -283,6 +292,7 @@ def reader_of(secrets, folder):
 def interview(secrets, folder):
     with reader_of(secrets, folder) as reader:
         reader.ask_about_tables()
+        reader.ask_about_copies()
         reader.be_sampled()
         [(asked,)] = reader.rows("SELECT now()")
         eventually(lambda: reader.rows(f"SELECT FROM holdfast_statement_history WHERE recorded_at > '{asked}' LIMIT 1"))
