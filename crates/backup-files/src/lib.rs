@@ -1,5 +1,5 @@
 //! The files of backups: how they are written, found, merged, checked and deleted. docs/internals/backup.md has the
-//! format and the invariants B5 to B10.
+//! format and the invariants B5 to B11.
 //!
 //! ```text
 //!   collection ── chain ── layer ── manifest ── run ── file ── block ── entry

@@ -1,4 +1,4 @@
-//! BACKUP, RESTORE and their schedules. docs/internals/backup.md has the invariants B5 to B10.
+//! BACKUP, RESTORE and their schedules. docs/internals/backup.md has the invariants B5 to B11.
 //!
 //! ```text
 //!   exec ── Backups ──► statements ──► a job or a schedule (`jobs`)

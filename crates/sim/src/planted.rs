@@ -273,7 +273,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("first-span-only", "--faults hand-over --workloads backup,tenants", || {
         std::mem::forget(backup::planted::plant(backup::planted::Bug::FirstSpanOnly));
     }),
-    ("copy-reads-present", "--faults hand-over --workloads copies", || exec(exec::planted::Bug::CopyReadsPresent)),
+    ("copy-reads-present", "--faults hand-over --workloads copies", || {
+        exec(exec::planted::Bug::CopyReadsPresent)
+    }),
     ("copy-renumbers", "--faults hand-over --workloads copies", || exec(exec::planted::Bug::CopyRenumbers)),
     ("copy-outlasts-statement", "--faults hand-over --workloads copies", || {
         exec(exec::planted::Bug::CopyOutlastsStatement)

@@ -64,7 +64,8 @@ impl Copies {
             ask(&session, &format!("SET statement_timeout = {}", 1 + session.rng.below(1_500)), &[]).await?;
         }
         let done = ask(&session, &sql, &[]).await;
-        let may_exist = ["may have begun", "already been created"].iter().any(|it| session.last_detail().contains(it));
+        let may_exist =
+            ["may have begun", "already been created"].iter().any(|it| session.last_detail().contains(it));
         let outcome = match Outcome::of(&done) {
             Outcome::Refused if may_exist => Outcome::Unknown,
             outcome => outcome,
@@ -80,7 +81,8 @@ impl Copies {
         for attempt in attempts {
             let name = &attempt.name;
             let is_running = |job: &Vec<String>| {
-                job[2].contains(&format!("{name} ")) && !matches!(&*job[4], "succeeded" | "failed" | "canceled")
+                job[2].contains(&format!("{name} "))
+                    && !matches!(&*job[4], "succeeded" | "failed" | "canceled")
             };
             if jobs.iter().any(is_running) {
                 continue;
@@ -90,7 +92,9 @@ impl Copies {
             match (attempt.outcome, exists) {
                 (Outcome::Done, false) => return Err(Failure::Wrong(format!("database {name} is lost"))),
                 (Outcome::Refused, true) => {
-                    return Err(Failure::Wrong(format!("database {name} exists, although its statement has failed")));
+                    return Err(Failure::Wrong(format!(
+                        "database {name} exists, although its statement has failed"
+                    )));
                 }
                 (_, true) => attempt.compare(session).await?,
                 (_, false) => {}
@@ -151,7 +155,9 @@ impl Workload for Copies {
         vec![
             "CREATE TABLE IF NOT EXISTS purses (id int PRIMARY KEY, balance int NOT NULL)".to_owned(),
             "CREATE INDEX IF NOT EXISTS purses_by_balance ON purses (balance)".to_owned(),
-            format!("INSERT INTO purses SELECT i, {BALANCE} FROM generate_series(0, {last}) i ON CONFLICT DO NOTHING"),
+            format!(
+                "INSERT INTO purses SELECT i, {BALANCE} FROM generate_series(0, {last}) i ON CONFLICT DO NOTHING"
+            ),
             format!("ALTER TABLE purses SPLIT AT VALUES ({})", ACCOUNTS / 2),
             "CREATE TABLE IF NOT EXISTS purse_receipts (id serial PRIMARY KEY)".to_owned(),
             "CREATE TABLE IF NOT EXISTS purse_subjects (about regclass PRIMARY KEY)".to_owned(),
@@ -165,7 +171,11 @@ impl Workload for Copies {
                 return Copies::transfer(session).await;
             }
             let has_unchecked = !self.unchecked.borrow().is_empty();
-            let done = if has_unchecked { self.check_all(session).await.map(drop) } else { self.copy(session).await };
+            let done = if has_unchecked {
+                self.check_all(session).await.map(drop)
+            } else {
+                self.copy(session).await
+            };
             self.is_busy.set(false);
             done
         })
