@@ -247,7 +247,10 @@ impl Collection {
     }
 
     /// The layer that the file `LATEST` names. It has existed; later ones may exist.
-    pub(crate) async fn read_pointer(&self) -> Result<LayerName> {
+    ///
+    /// # Errors
+    /// If it is missing or damaged, or the store fails.
+    pub async fn read_pointer(&self) -> Result<LayerName> {
         let stored = self.store.get(LATEST, Some(0..1024)).await?;
         let name = std::str::from_utf8(&stored)
             .ok()

@@ -22,7 +22,7 @@ const MAGIC: &[u8] = b"HFBACKUP";
 /// The format of a manifest and of the files that it names.
 const FORMAT: u8 = 1;
 /// A forged header could otherwise keep a reader busy for an hour.
-const ITERATIONS_MAX: u32 = 10_000_000;
+pub(crate) const ITERATIONS_MAX: u32 = 10_000_000;
 
 /// Describes one layer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -179,7 +179,10 @@ impl Merge {
     }
 
     /// The same with tombstones.
-    async fn next_entries(&mut self) -> Result<Option<Vec<Entry>>> {
+    ///
+    /// # Errors
+    /// As [`Merge::next_rows`].
+    pub async fn next_entries(&mut self) -> Result<Option<Vec<Entry>>> {
         try_join_all(self.sources.iter_mut().map(Source::fill)).await?;
         // All sources have shown what they have up to this key.
         let lasts = self.sources.iter().filter_map(|source| source.entries.back());

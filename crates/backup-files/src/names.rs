@@ -58,6 +58,11 @@ impl LayerName {
         is_owned_by(&self.chain, owner)
     }
 
+    /// The `owner` that [`LayerName::first`] has got for its chain.
+    pub fn owner(&self) -> Option<u64> {
+        u64::from_str_radix(self.chain.rsplit_once('-')?.1, 16).ok()
+    }
+
     /// What statements call it.
     pub fn path(&self) -> String {
         format!("{}/{}-{:016x}", self.chain, Decimal(self.end), self.tag)
