@@ -2,11 +2,13 @@
 //!
 //! Call [`Jobs::announce`] once that transaction has ended.
 
+use base::Timestamp;
 use proto::BoxFuture;
 use txn::{GetOptions, OwnWrites, Transaction};
 
 use crate::control::{self, Action};
-use crate::records::{self, Claim, Job, JobId, LiveRecords, decode, encode};
+use crate::records::{self, Claim, Job, JobId, LiveRecords, ScheduleId, decode, encode};
+use crate::schedules::NewSchedule;
 use crate::status::{JobStatus, no_job};
 use crate::worker::NewJob;
 use crate::{Jobs, keys};
@@ -22,6 +24,20 @@ impl Jobs {
         Box::pin(async move {
             let now = self.now().await?;
             control::create(txn, &job, user, None, now).await
+        })
+    }
+
+    /// Creates a schedule in a transaction, with a protection from its start (J4). Its name must be free.
+    pub fn create_schedule_in<'a>(
+        &'a self,
+        txn: &'a mut Transaction,
+        new: NewSchedule,
+        protected: Timestamp,
+    ) -> BoxFuture<'a, txn::Result<()>> {
+        Box::pin(async move {
+            let mut schedule = new.record(ScheduleId(records::next_id(txn).await?), self.now().await?);
+            schedule.protected = Some(protected);
+            txn.put(keys::schedule(schedule.id), encode(&schedule))
         })
     }
 
@@ -41,8 +57,8 @@ impl Jobs {
         })
     }
 
-    /// Takes the claim from a job that has no pieces, so that its runner commits nothing more (J1) and a new attempt
-    /// begins. The job gets this description and this user.
+    /// Takes the claim from a job, so that its runner commits nothing more (J1) and a new attempt begins. Its pieces go
+    /// on. The job gets this description and this user.
     pub fn restart_in<'a>(
         &'a self,
         txn: &'a mut Transaction,

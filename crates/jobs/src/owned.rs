@@ -97,6 +97,15 @@ impl Jobs {
         })
     }
 
+    /// Pauses the schedule of an object, if it has one. Call [`Jobs::announce`] after the commit.
+    pub fn pause_owned_schedule(txn: &mut Transaction, owner: u32) -> BoxFuture<'_, txn::Result<()>> {
+        Box::pin(async move {
+            let key = keys::schedule(ScheduleId(FIRST_ID + u64::from(owner)));
+            let found: Option<Schedule> = records::locked(txn, key.clone()).await?;
+            found.map_or(Ok(()), |schedule| txn.put(key, encode(&Schedule { is_paused: true, ..schedule })))
+        })
+    }
+
     /// Lets a planner change a schedule between its events. `change` says whether it has, and may run several times.
     /// Returns whether the schedule was written. Other nodes learn of that by [`Jobs::announce`].
     pub fn update_schedule<'a>(
