@@ -59,7 +59,11 @@ impl ConnectionUser for Service {
                     return Ok(Some(Dependent::Schedule(schedule.name().to_string())));
                 }
             }
-            Ok(None)
+            let standby = self.read_standby().await?;
+            let following = standby.as_ref().and_then(crate::standby::Standby::following);
+            let is_used =
+                |it: &Destination| matches!(it, Destination::Connection(used, _) if used == connection);
+            Ok(following.filter(|it| is_used(&it.destination)).map(|it| Dependent::Job(it.job)))
         })
     }
 }

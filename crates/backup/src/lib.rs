@@ -22,6 +22,7 @@ mod scan;
 mod schedule;
 mod show;
 mod spans;
+mod standby;
 mod statements;
 
 use std::collections::BTreeMap;
@@ -47,6 +48,7 @@ const BACKUP: &str = "BACKUP";
 const COPY: &str = "COPY DATABASE";
 const MERGE: &str = "BACKUP MERGE";
 const RESTORE: &str = "RESTORE";
+const STANDBY: &str = "STANDBY";
 
 /// What a [`Service`] is built from.
 pub struct Parts {
@@ -105,6 +107,7 @@ impl Service {
                 (COPY, Arc::new(copying::CopyWorker(self.clone()))),
                 (MERGE, Arc::new(merging::MergeWorker(self.clone()))),
                 (RESTORE, Arc::new(restoring::RestoreWorker(self.clone()))),
+                (STANDBY, Arc::new(standby::StandbyWorker(self.clone()))),
             ],
             planners: vec![(BACKUP, Arc::new(schedule::BackupPlanner(self.env.rng().child())))],
         }

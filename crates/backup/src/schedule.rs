@@ -21,15 +21,13 @@ use crate::error::UNDEFINED_FILE;
 use crate::{BACKUP, Check, MERGE, Service, Summary, merging, whole_microseconds};
 
 /// An increment ends this long ago. Then it seldom waits for a commit, or makes one move its timestamp.
-const LAG: Duration = Duration::from_millis(500);
+pub const LAG: Duration = Duration::from_millis(500);
 /// The longest pause after a backup that has failed.
 const RETRY: Duration = Duration::from_secs(300);
 /// An increment that holds up the next one is reported when it is this old.
 const SLOW: Duration = Duration::from_secs(60);
 /// So many full backups without a check are remembered.
 const UNCHECKED_MAX: usize = 64;
-/// Of the schedule that a promotion creates.
-const STANDBY_RETENTION: Duration = Duration::from_secs(2 * 86_400);
 
 /// When the full backup after one at `end` is due. That one was due a moment after its end.
 fn next_full(full: Option<&Recurrence>, end: Timestamp) -> Timestamp {
@@ -97,12 +95,6 @@ impl State {
             problems: [None, None],
             standby: None,
         }
-    }
-
-    /// With the option `standby`, and a full backup each day.
-    pub fn for_standby(target: Target, owner: u64) -> datum::Result<State> {
-        let state = State::new(target, Some(Recurrence::parse("@daily")?), Some(STANDBY_RETENTION), owner);
-        Ok(State { standby: Some(Standby::default()), ..state })
     }
 
     pub fn encode(&self) -> Bytes {

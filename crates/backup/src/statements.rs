@@ -88,6 +88,18 @@ impl Backups for Service {
     ) -> BoxFuture<'_, datum::Result<Vec<HistoryEvent>>> {
         statement(self.list_history(from, table))
     }
+
+    fn standby(&self) -> BoxFuture<'_, datum::Result<backups::StandbyStatus>> {
+        statement(self.standby_status())
+    }
+
+    fn change_role(
+        &self,
+        caller: Caller,
+        change: backups::RoleChange,
+    ) -> BoxFuture<'_, datum::Result<Vec<datum::Error>>> {
+        statement(self.alter_cluster(caller, change))
+    }
 }
 
 impl Service {
@@ -288,6 +300,9 @@ impl Service {
         let needs = |what: &str, hint: &str| -> Result<()> {
             Err(failed(sqlstate::INVALID_PARAMETER_VALUE, format!("option \"standby\" needs {what}"), hint))
         };
+        if self.node().is_standby() {
+            return needs("a primary", "ALTER CLUSTER PROMOTE INTO creates this schedule.");
+        }
         if backup.scope != Scope::Cluster {
             return needs("a backup of the whole cluster", "Leave out DATABASE and TABLE.");
         }

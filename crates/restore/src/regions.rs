@@ -12,7 +12,6 @@ use datum::{Error, Result};
 use exec_state::node::Node;
 use proto::BoxFuture;
 
-use super::draft::Draft;
 use super::{Plan, Restore, Restored};
 
 /// Gives restored tables the regions of the live database that they join. Returns 55000 if it lacks one of theirs.
@@ -69,8 +68,8 @@ fn locality_in(
 }
 
 /// Returns 42704 if a restored database has a region in which the cluster has no node.
-pub(super) async fn check_cluster(node: &Node, draft: &Draft) -> Result<()> {
-    for (_, descriptor) in &draft.restored {
+pub(super) async fn check_cluster(node: &Node, restored: &[(DescriptorId, Descriptor)]) -> Result<()> {
+    for (_, descriptor) in restored {
         let Descriptor::Database(database) = descriptor else { continue };
         let Some(all) = &database.regions else { continue };
         let cluster = node.cluster_regions().await;

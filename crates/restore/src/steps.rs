@@ -117,7 +117,7 @@ async fn try_out(
     contents::check_large_objects(&mut tx, &restore, &draft).await?;
     tx.commit_read_only();
     super::built_ins::check_version(node, &draft)?;
-    super::regions::check_cluster(node, &draft).await?;
+    super::regions::check_cluster(node, &draft.restored).await?;
     Ok(draft)
 }
 

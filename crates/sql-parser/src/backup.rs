@@ -10,7 +10,7 @@ use super::parser::Parser;
 use crate::clause::{Argument, IfExists, JobCommand, TableTarget, Targets};
 
 const DETACHED: KnownOption = ("detached", None);
-const PASSPHRASE: KnownOption = ("encryption_passphrase", Some(Argument::Passphrase));
+pub(super) const PASSPHRASE: KnownOption = ("encryption_passphrase", Some(Argument::Passphrase));
 const REVISION_HISTORY: KnownOption = ("revision_history", None);
 const STANDBY: KnownOption = ("standby", None);
 
@@ -27,7 +27,7 @@ const RESTORE_OPTIONS: &[KnownOption] = &[
     ("skip_missing_views", None),
 ];
 
-fn has(operands: &[Operand], argument: Argument) -> bool {
+pub(super) fn has(operands: &[Operand], argument: Argument) -> bool {
     operands.iter().any(|operand| operand.argument == argument)
 }
 

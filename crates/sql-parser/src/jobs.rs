@@ -37,6 +37,9 @@ impl Parser<'_> {
         if self.eat_words(&["restore"]) {
             return self.restore(operands).map(Some);
         }
+        if self.eat_words(&["alter", "cluster"]) {
+            return self.alter_cluster(operands).map(|action| Some(JobCommand::AlterCluster(action)));
+        }
         if self.eat_words(&["alter", "external", "connection"]) {
             self.connection(operands)?;
             return Ok(Some(JobCommand::AlterConnection));
@@ -153,15 +156,14 @@ impl Parser<'_> {
     /// A time is any expression. Other values are followed by words such as IN, so they are constants, parameters or
     /// expressions in parentheses, with the casts that drivers add.
     pub(super) fn operand(&mut self, argument: Argument) -> Result<Operand> {
-        use Argument::{
-            AsOf, Cursor, EndTime, FirstRun, IntoDatabase, Name, NewDatabase, Retention, Schedule,
-        };
+        use Argument::{Delay, FirstRun, IntoDatabase, Name, NewDatabase, Retention, Schedule};
         let first = self.peek();
         let is_value = self.is_string()
             || self.is(K::CAST)
             || matches!(first.tok, Tok::Param | Tok::Integer | Tok::Punct(b'('));
         let value = match argument {
-            AsOf | Cursor | EndTime | Retention | FirstRun => self.expr()?,
+            Retention | FirstRun | Delay => self.expr()?,
+            _ if argument.is_moment() => self.expr()?,
             _ if is_value => self.prefix()?,
             Schedule | Name | NewDatabase | IntoDatabase => {
                 Expr { kind: ExprKind::String(self.col_id()?.text.as_str().into()), pos: first.pos }

@@ -42,6 +42,7 @@ mod search_cycle;
 mod secrets;
 mod settings;
 pub mod stack;
+mod standby;
 mod statement;
 pub mod system_time;
 mod template;

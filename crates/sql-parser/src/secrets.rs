@@ -17,7 +17,8 @@ use super::redact::{by_words, without_constants};
 use super::{Parsed, parse_bytes};
 
 /// How the statements begin that name a store.
-const STORE_STATEMENTS: [&str; 12] = [
+const STORE_STATEMENTS: [&str; 13] = [
+    "alter cluster ",
     "backup ",
     "create changefeed ",
     "experimental changefeed ",
@@ -35,7 +36,8 @@ const SUBSCRIPTION_STATEMENTS: [&str; 2] = ["create subscription ", "alter subsc
 const ROLE_STATEMENTS: [&str; 6] =
     ["create role ", "create user ", "create group ", "alter role ", "alter user ", "alter group "];
 /// Each statement with a secret has one of these words. Other texts need not be cut into tokens.
-const STATEMENT_WORDS: [&str; 6] = ["backup", "changefeed", "restore", "schedule", "external", "password"];
+const STATEMENT_WORDS: [&str; 7] =
+    ["backup", "changefeed", "cluster", "restore", "schedule", "external", "password"];
 /// A secret follows these wherever they stand: also in a comment, in the body of a routine, or behind a misspelled word.
 const MARKERS: [&str; 7] = [
     "encryption_pass",

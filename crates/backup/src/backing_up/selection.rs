@@ -67,7 +67,9 @@ impl Selection {
                 written.iter().map(decode).collect::<Result<_>>()?;
             let next = catalog
                 .with_descriptors(&written.iter().map(|(id, new)| (*id, new.as_ref())).collect::<Vec<_>>());
-            for (id, _) in &written {
+            // A demotion writes descriptors again with the bytes that they have.
+            let is_demotion = next.is_standby() && !catalog.is_standby();
+            for (id, _) in written.iter().filter(|_| !is_demotion) {
                 if [&catalog, &next].iter().any(|it| it.get(*id).is_some_and(|form| !it.is_temporary(form))) {
                     events.extend(events::of_change(at, *id, &catalog, &next).map(|event| (*id, event)));
                     changed.insert(*id);
@@ -79,11 +81,15 @@ impl Selection {
                 let (now, changed) = (&contents.descriptors, std::mem::take(&mut changed));
                 let differing =
                     before.symmetric_difference(now).chain(changed.iter().filter(|id| now.contains(id)));
-                let differing: BTreeSet<DescriptorId> = differing.copied().collect();
+                let mut differing: BTreeSet<DescriptorId> = differing.copied().collect();
+                seen.extend(&differing);
+                if *scope == Scope::Cluster {
+                    // SB2: a standby may be at a moment inside of this layer, and have what was created and dropped in it.
+                    differing.extend(&changed);
+                }
                 selection
                     .descriptors
                     .insert(at, differing.iter().map(|id| (*id, now.contains(id))).collect());
-                seen.extend(differing);
                 has_target |= contents.missing.len() < scope.target_count();
                 selection.add_parts(&contents, &catalog, &mut parts);
             }

@@ -11,6 +11,8 @@ use datum::Result;
 use proto::BoxFuture;
 pub use sql::statement::IfExists;
 
+pub use super::standby::{Reach, RoleChange, StandbyState, StandbyStatus};
+
 /// Backups and their schedules. Each future may be dropped at any time.
 pub trait Backups: Send + Sync {
     /// Starts the job of BACKUP. `as_of` is not in the future.
@@ -58,6 +60,12 @@ pub trait Backups: Send + Sync {
         from: Option<Collection>,
         table: Option<Vec<String>>,
     ) -> BoxFuture<'_, Result<Vec<HistoryEvent>>>;
+
+    /// The role of the cluster now.
+    fn standby(&self) -> BoxFuture<'_, Result<StandbyStatus>>;
+
+    /// ALTER CLUSTER. Returns warnings.
+    fn change_role(&self, caller: Caller, change: RoleChange) -> BoxFuture<'_, Result<Vec<datum::Error>>>;
 }
 
 /// A text that no log, view or error may show.

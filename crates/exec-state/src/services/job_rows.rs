@@ -13,7 +13,7 @@ use sql::statement::JobCommand;
 
 use crate::basics::api::Field;
 use crate::basics::time::{to_numeric, to_postgres};
-use crate::services::backups::{BackedUpObject, FullBackup, HistoryEvent, Totals};
+use crate::services::backups::{BackedUpObject, FullBackup, HistoryEvent, StandbyStatus, Totals};
 use crate::services::changefeeds::FeedStatus;
 use crate::services::connections::Connection;
 
@@ -101,6 +101,7 @@ const EVENT: Columns = &[
     ("moment", Numeric),
 ];
 const CONNECTION: Columns = &[("connection_name", Text), ("connection_uri", Text), ("connection_type", Text)];
+const ROLE: Columns = &[("state", Text), ("source_time", TimestampTz), ("demoted_at", TimestampTz)];
 const ALTERED_FEED: Columns = &[("job_id", Int8), ("job_description", Text)];
 const CLUSTER_SETTING: Columns = &[
     ("variable", Text),
@@ -129,6 +130,7 @@ pub fn fields(command: &JobCommand) -> Option<Vec<Field>> {
                 HOLDFAST_SCHEDULES.columns.iter().map(|(name, ty)| Field::computed(name, *ty)).collect(),
             );
         }
+        C::AlterCluster(_) => ROLE,
         C::ShowBackups => FULL_BACKUP,
         C::ShowBackup => OBJECT,
         C::ShowHistory { .. } => EVENT,
@@ -171,6 +173,15 @@ pub(crate) fn problem(error: &Error) -> String {
         Some(detail) => format!("{}. {detail}", fields.message),
         None => fields.message.clone(),
     }
+}
+
+/// The row of ALTER CLUSTER.
+pub fn role(status: &StandbyStatus) -> Row {
+    vec![
+        Datum::text(status.state.name()),
+        optional(status.position, rounded_down),
+        optional(status.demoted_at, rounded_up),
+    ]
 }
 
 pub fn finished(job: &JobStatus, totals: &Totals) -> Row {

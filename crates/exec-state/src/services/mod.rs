@@ -9,6 +9,7 @@ pub mod connections;
 pub mod job_rows;
 pub mod publisher;
 pub mod restore_options;
+mod standby;
 pub mod subscriptions;
 
 use std::sync::Weak;

@@ -137,6 +137,18 @@ impl Backups for Fake {
         };
         self.answer(format!("{} {table:?}", from.is_some()), Ok(vec![event]))
     }
+
+    fn standby(&self) -> BoxFuture<'_, Result<exec::backups::StandbyStatus>> {
+        Box::pin(std::future::ready(Ok(Default::default())))
+    }
+
+    fn change_role(
+        &self,
+        _: Caller,
+        change: exec::backups::RoleChange,
+    ) -> BoxFuture<'_, Result<Vec<datum::Error>>> {
+        self.answer(format!("{change:?}"), Ok(Vec::new()))
+    }
 }
 
 impl ExternalConnections for Fake {

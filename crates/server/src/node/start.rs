@@ -841,7 +841,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         stores: Arc<dyn Stores>,
         cluster: u128,
         versions: watch::Receiver<Versions>,
-    ) {
+    ) -> Arc<backup::Service> {
         let connections = external_connections::Service::new(node.coordinator.clone());
         let backups = backup::Service::new(backup::Parts {
             node: node.clone(),
@@ -887,6 +887,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         self.spawn_until_stop("oldest expired rows", expiry.measure());
         kinds.workers.push(exec::build_jobs::worker(node));
         self.spawn_until_stop("jobs", node.durable_jobs.clone().work(kinds));
+        self.spawn_until_stop("fence", backups.clone().watch_fence());
+        backups
     }
 
     /// Starts to watch the disk of this node.
@@ -938,7 +940,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             waits: waits.clone(),
         });
 
-        self.start_jobs(&node, &publisher, stores, identity.cluster, network.watch_versions());
+        let backups = self.start_jobs(&node, &publisher, stores, identity.cluster, network.watch_versions());
         let zones = Zones { sql: node.clone(), network: network.clone() };
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
         let (pace, metrics) =
@@ -1016,7 +1018,12 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let (sessions, stop_accepting) = (listen::Connections::default(), CancellationToken::new());
         let accepting =
             listen::sql(sql_port.listener, gateway.clone(), sessions.clone(), stop_accepting.clone());
-        self.spawn("sql-listener", accepting);
+        let stopping = stop_accepting.clone();
+        self.spawn("sql-listener", async move {
+            // An old primary that returns must learn that it was replaced before its clients write.
+            stopping.run_until_cancelled(backups.look_for_fence_at_start()).await;
+            accepting.await;
+        });
         let readiness = Arc::new(Readiness::new(status.peers.clone(), store.clone(), lag));
         let (watched, in_region) = (readiness.clone(), readiness.clone());
         self.spawn_until_stop("readiness", async move { watched.await_reached().await });

@@ -68,6 +68,29 @@ pub enum JobCommand {
     SetClusterSetting(String),
     ShowClusterSetting(String),
     ShowClusterSettings,
+    AlterCluster(ClusterAction),
+}
+
+/// What ALTER CLUSTER does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClusterAction {
+    /// FOLLOW
+    Follow,
+    /// DEMOTE
+    Demote,
+    /// PROMOTE, with at most one of these options.
+    Promote(Option<PromoteOption>),
+}
+
+/// An option of ALTER CLUSTER PROMOTE.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PromoteOption {
+    /// With [`Argument::DemotedAt`].
+    DemotedAt,
+    /// With [`Argument::Until`].
+    Until,
+    /// `force`
+    Force,
 }
 
 /// The clauses of ALTER CHANGEFEED.
@@ -158,6 +181,12 @@ pub enum Argument {
     Cursor,
     /// The option `end_time`.
     EndTime,
+    /// The option `delay`.
+    Delay,
+    /// The option `demoted_at`.
+    DemotedAt,
+    /// The option `until`.
+    Until,
     /// The new value of a cluster setting.
     SettingValue,
     /// Another option of a changefeed.
@@ -201,6 +230,7 @@ impl JobCommand {
             JobCommand::SetClusterSetting(_) => "SET CLUSTER SETTING",
             JobCommand::ShowClusterSetting(_) => "SHOW CLUSTER SETTING",
             JobCommand::ShowClusterSettings => "SHOW CLUSTER SETTINGS",
+            JobCommand::AlterCluster(_) => "ALTER CLUSTER",
         }
     }
 
@@ -229,6 +259,9 @@ impl Argument {
             Argument::IntoDatabase => "into_db",
             Argument::Cursor => "cursor",
             Argument::EndTime => "end_time",
+            Argument::Delay => "delay",
+            Argument::DemotedAt => "demoted_at",
+            Argument::Until => "until",
             Argument::SettingValue => "the value of a cluster setting",
             Argument::FeedOption { .. } => "an option of the changefeed",
         }
@@ -241,7 +274,10 @@ impl Argument {
 
     /// Whether its value is written as that of AS OF SYSTEM TIME.
     pub fn is_moment(self) -> bool {
-        matches!(self, Argument::AsOf | Argument::Cursor | Argument::EndTime)
+        matches!(
+            self,
+            Argument::AsOf | Argument::Cursor | Argument::EndTime | Argument::DemotedAt | Argument::Until
+        )
     }
 
     /// An error about its value. That of a secret loses its texts, because they may quote the value.

@@ -13,7 +13,9 @@ mod trigger;
 
 pub use alter::{AlterDatabase, NameChange, ZoneChange};
 pub use extension::ExtensionChange;
-pub use job::{Argument, Control, FeedChanges, IfExists, JobCommand, TableTarget, Targets};
+pub use job::{
+    Argument, ClusterAction, Control, FeedChanges, IfExists, JobCommand, PromoteOption, TableTarget, Targets,
+};
 pub use locking::{LockWaitPolicy, RowLock};
 pub use publication::{IdentityChoice, PublicationAction, PublicationOptions};
 pub use region::{RegionChange, ShowRegions};

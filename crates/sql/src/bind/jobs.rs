@@ -52,7 +52,11 @@ impl Binder<'_> {
             return match self.in_clause(Clause::SystemTime, |binder| binder.moment(written))? {
                 (value, TimeBound::Exact) => Ok(value),
                 _ => {
-                    let what = if argument == Argument::AsOf { "backup" } else { "changefeed" };
+                    let what = match argument {
+                        Argument::AsOf => "backup",
+                        Argument::DemotedAt | Argument::Until => "promotion",
+                        _ => "changefeed",
+                    };
                     let refused = format!("with_min_timestamp or with_max_staleness for a {what}");
                     Err(Error::unsupported(refused).at(written.pos as usize))
                 }
@@ -65,7 +69,7 @@ impl Binder<'_> {
         let is_text = matches!(from, Type::Unknown | Type::Text | Type::Varchar);
         let to = match argument {
             Argument::Job => Type::Int8,
-            Argument::Retention => Type::Interval,
+            Argument::Retention | Argument::Delay => Type::Interval,
             // Text is read when the statement runs, because it may be `now`.
             Argument::FirstRun if !is_text => Type::TimestampTz,
             _ => Type::Text,

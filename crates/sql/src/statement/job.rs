@@ -5,7 +5,9 @@ use std::ops::Range;
 use catalog::DescriptorId;
 use datum::Type;
 use sql_eval::Expr;
-pub use sql_parser::clause::{Argument, Control, FeedChanges, IfExists, JobCommand, TableTarget, Targets};
+pub use sql_parser::clause::{
+    Argument, ClusterAction, Control, FeedChanges, IfExists, JobCommand, PromoteOption, TableTarget, Targets,
+};
 
 /// One of these statements. It runs outside of any transaction, so the names of backups are looked up when it runs.
 #[derive(Clone, Debug)]

@@ -11,12 +11,17 @@ use datum::{Datum, Error, Result, Type};
 use exec_state::basics::api::Severity;
 use exec_state::basics::error::from_txn;
 use exec_state::basics::time::from_postgres;
-use exec_state::services::backups::{Backup, Caller, Collection, FullBackups, Restore, Schedule, Secret};
+use exec_state::services::backups::{
+    Backup, Caller, Collection, FullBackups, Reach, Restore, RoleChange, Schedule, Secret, StandbyState,
+};
 use exec_state::services::changefeeds::{FeedAlteration, FeedRequest, FeedRows};
 use exec_state::services::job_rows::{self, Row};
 use exec_state::transaction::StatementSession;
 use sql::deparse::quote_string;
-use sql::statement::{Argument, Control, FeedChanges, IfExists, JobCommand, JobStatement, Operand, Targets};
+use sql::statement::{
+    Argument, ClusterAction, Control, FeedChanges, IfExists, JobCommand, JobStatement, Operand,
+    PromoteOption, Targets,
+};
 use sql::{Parsed, TimeBound};
 use sql_eval::{EvalContext, Expr};
 
@@ -30,7 +35,7 @@ pub(in crate::session) struct JobRequest {
     session: Arc<StatementSession>,
     /// None is NULL.
     values: Vec<(Argument, Datum)>,
-    /// AS OF SYSTEM TIME, or the cursor of a changefeed.
+    /// AS OF SYSTEM TIME, the cursor of a changefeed, or the moment of a promotion.
     pub as_of: Option<Timestamp>,
     end_time: Option<Timestamp>,
     /// See [`JobStatement::tables`].
@@ -159,7 +164,11 @@ impl JobRequest {
                 node.changefeeds()?.create(self.caller(), self.feed(options), self.url()?).await?,
                 true,
             ),
-            C::Changefeed { options, .. } => Reply::Feed(node.changefeeds()?.open(self.feed(options)).await?),
+            C::Changefeed { options, .. } => {
+                self.refuse_while_following(command).await?;
+                Reply::Feed(node.changefeeds()?.open(self.feed(options)).await?)
+            }
+            C::AlterCluster(action) => self.alter_cluster(*action).await?,
             C::AlterChangefeed(changes) => self.alter_feed(changes).await?,
             C::ShowChangefeeds => {
                 let all = match self.value(Argument::Job) {
@@ -236,6 +245,48 @@ impl JobRequest {
         Ok(Backup { scope, into: self.collection()?, revision_history })
     }
 
+    async fn alter_cluster(&self, action: ClusterAction) -> Result<Reply> {
+        let (node, shared) = (&self.session.node, &self.session.shared);
+        node.require_version(base::version::Version::RELEASE_0_6, "ALTER CLUSTER")?;
+        let change = match action {
+            ClusterAction::Follow => {
+                let delay = self.duration(Argument::Delay).transpose()?.unwrap_or_default();
+                RoleChange::Follow { from: self.collection()?, delay }
+            }
+            ClusterAction::Demote => RoleChange::Demote,
+            ClusterAction::Promote(option) => {
+                let reach = match (option, self.as_of) {
+                    (Some(PromoteOption::DemotedAt), Some(at)) => Reach::Demotion(at),
+                    (Some(PromoteOption::Until), Some(at)) => Reach::Until(at),
+                    (Some(PromoteOption::Force), _) => Reach::Position,
+                    _ => Reach::Latest,
+                };
+                RoleChange::Promote { into: self.text(Argument::Url).map(Secret), reach }
+            }
+        };
+        let backups = node.backups()?;
+        shared.outlast_demotion();
+        for warning in node.until_drain(backups.change_role(self.caller(), change)).await? {
+            shared.notice(Severity::Warning, warning);
+        }
+        let status = backups.standby().await?;
+        // Not the statement, because even the path of a URL can be a secret.
+        node.record_event("role changed", status.state.name().to_owned(), Some(shared.client()));
+        Ok(rows(&[status], job_rows::role))
+    }
+
+    /// A feed would miss the rows that a standby loads as blocks. That of a demoted cluster shows its own commits.
+    async fn refuse_while_following(&self, command: &JobCommand) -> Result<()> {
+        use StandbyState::{Following, Loading, Promoting};
+        let node = &self.session.node;
+        if node.is_standby()
+            && matches!(node.backups()?.standby().await?.state, Loading | Following | Promoting)
+        {
+            return Err(Error::unsupported(format!("{} on a standby", command.tag())));
+        }
+        Ok(())
+    }
+
     async fn alter_feed(&self, changes: &FeedChanges) -> Result<Reply> {
         let id = self.job_id()?;
         let alteration = FeedAlteration {
@@ -308,12 +359,20 @@ impl JobRequest {
     }
 
     fn retention(&self) -> Result<Option<Duration>> {
-        let Some(Datum::Interval(interval)) = self.value(Argument::Retention) else { return Ok(None) };
-        let days = i128::from(interval.months) * 30 + i128::from(interval.days);
-        match days * 86_400_000_000 + i128::from(interval.micros) {
-            ..=0 => Err(invalid("retention must be positive")),
-            micros => Ok(Some(Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)))),
+        match self.duration(Argument::Retention) {
+            None => Ok(None),
+            Some(Ok(retention)) if !retention.is_zero() => Ok(Some(retention)),
+            Some(_) => Err(invalid("retention must be positive")),
         }
+    }
+
+    fn duration(&self, argument: Argument) -> Option<Result<Duration>> {
+        let Datum::Interval(interval) = self.value(argument)? else { return None };
+        let days = i128::from(interval.months) * 30 + i128::from(interval.days);
+        Some(match days * 86_400_000_000 + i128::from(interval.micros) {
+            ..0 => Err(invalid(format!("{} must not be negative", argument.name()))),
+            micros => Ok(Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX))),
+        })
     }
 
     fn first_run(&self) -> Result<Option<Timestamp>> {

@@ -198,11 +198,23 @@ impl Session {
                 if matches!(command, JobCommand::CopyDatabase { .. }) { " AS OF SYSTEM TIME" } else { "" };
             return Err(denied(format!("must be superuser to run {}{clause}", command.tag())));
         }
-        if self.shared.is_read_only()
-            && !command.only_shows()
-            && !is_feed_to_client(command)
-            && !matches!(command, JobCommand::Backup { .. })
-        {
+        // These change only what each site has for itself.
+        let is_for_standby = matches!(
+            command,
+            JobCommand::AlterCluster(_)
+                | JobCommand::CreateSchedule { .. }
+                | JobCommand::ControlJob(_)
+                | JobCommand::ControlSchedule { .. }
+                | JobCommand::CreateConnection(_)
+                | JobCommand::AlterConnection
+                | JobCommand::DropConnection { .. }
+                | JobCommand::SetClusterSetting(_)
+        );
+        let needs_no_writes = (is_for_standby && self.shared.is_on_standby())
+            || command.only_shows()
+            || is_feed_to_client(command)
+            || matches!(command, JobCommand::Backup { .. });
+        if self.shared.is_read_only() && !needs_no_writes {
             return Err(read_only::refused(command.tag()));
         }
         Ok(())
