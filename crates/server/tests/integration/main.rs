@@ -9,6 +9,7 @@ mod moves;
 mod recovery;
 mod released_messages;
 mod repair;
+mod standby;
 mod start;
 mod support;
 mod upgrade;
