@@ -112,8 +112,7 @@ impl Fences {
             let found = match Fence::read(&self.collection, &name).await? {
                 Some(found) => found,
                 None => {
-                    let created =
-                        self.collection.create_note(&name, &encode(&own), self.key.as_ref()).await;
+                    let created = self.collection.create_note(&name, &encode(&own), self.key.as_ref()).await;
                     decode(&created.or_job_error()?.body)?
                 }
             };

@@ -73,8 +73,10 @@ async fn two_sites(folder: &tempfile::TempDir) -> (Site, Site) {
     let (east, west) = (Site::start(folder).await, Site::start(folder).await);
     east.run("CREATE TABLE t (id serial PRIMARY KEY, v text); INSERT INTO t (v) VALUES ('a')").await;
     let passphrase = "encryption_passphrase = 'hush'";
-    east.run(&format!("CREATE SCHEDULE s FOR BACKUP INTO {EAST} WITH standby, {passphrase} RECURRING '@every 1s'"))
-        .await;
+    east.run(&format!(
+        "CREATE SCHEDULE s FOR BACKUP INTO {EAST} WITH standby, {passphrase} RECURRING '@every 1s'"
+    ))
+    .await;
     west.run(&format!("ALTER CLUSTER FOLLOW {EAST} WITH {passphrase}")).await;
     west.shows("SELECT v FROM t", "a").await;
     (east, west)
@@ -137,9 +139,13 @@ async fn sb6_a_switchover_and_the_way_back_lose_nothing() {
     let demoted_at = east.demote().await;
     assert!(run(&writer, "COMMIT").await.is_err(), "SB3");
     assert_eq!(east.error("INSERT INTO t (id) VALUES (99)").await, "25006");
-    let promoted = west.run(&format!("ALTER CLUSTER PROMOTE INTO {WEST} WITH demoted_at = '{demoted_at}'")).await;
+    let promoted =
+        west.run(&format!("ALTER CLUSTER PROMOTE INTO {WEST} WITH demoted_at = '{demoted_at}'")).await;
     assert!(promoted.starts_with("primary|"), "{promoted}");
-    west.run("INSERT INTO t (v) VALUES ('c'); CREATE TABLE u AS SELECT 1 AS k; SELECT setval('t_id_seq', 5000)").await;
+    west.run(
+        "INSERT INTO t (v) VALUES ('c'); CREATE TABLE u AS SELECT 1 AS k; SELECT setval('t_id_seq', 5000)",
+    )
+    .await;
     assert_eq!(east.error("ALTER CLUSTER PROMOTE").await, "55000", "it is too late to undo");
     east.run(&format!("ALTER CLUSTER FOLLOW {WEST}")).await;
     east.shows("SELECT k FROM u", "1").await;
