@@ -96,6 +96,7 @@ WORK = [
     "SELECT count(*) FROM closed WHERE word = '$secret'",
     "CREATE EXTERNAL CONNECTION vault AS 'nodelocal://1/$secret'",
     "BACKUP TABLE closed INTO 'external://vault' WITH encryption_passphrase = '$secret'",
+    "ALTER CLUSTER PROMOTE INTO 'nodelocal://1/$secret'",
     "CREATE PUBLICATION everything FOR ALL TABLES",
     "CREATE DATABASE copied TEMPLATE elsewhere",
 ]

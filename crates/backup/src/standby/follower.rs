@@ -30,7 +30,8 @@ pub struct StandbyWorker(pub Arc<Service>);
 impl Worker for StandbyWorker {
     fn run<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<Outcome>> {
         Box::pin(async move {
-            let owed = job.checkpoint().map(|bytes| decode::<Option<OwedFence>>(bytes)).transpose()?.flatten();
+            let owed =
+                job.checkpoint().map(|bytes| decode::<Option<OwedFence>>(bytes)).transpose()?.flatten();
             let owed = match owed {
                 Some(owed) => Some(owed),
                 None => follow(&self.0, job).await.map_err(try_again)?,

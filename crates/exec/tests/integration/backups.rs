@@ -366,6 +366,27 @@ async fn a_statement_with_an_effect_must_be_alone_and_needs_a_superuser() {
 }
 
 #[tokio::test]
+async fn alter_cluster_passes_on_its_options_and_needs_a_superuser() {
+    let (world, fake, mut root) = with_fake(World::with(|config| config.secure = true).await).await;
+    for (action, call) in [
+        ("FOLLOW 'u' WITH delay = '1h'", "delay: 3600s"),
+        ("DEMOTE", "Demote"),
+        ("PROMOTE", "into: None, reach: Latest"),
+        ("PROMOTE INTO 'u' WITH force", "into: Some(<redacted>), reach: Position"),
+        ("PROMOTE WITH until = '-10m'", "reach: Until("),
+        ("PROMOTE WITH demoted_at = '2020-01-01 00:00:00+00'", "reach: Demotion("),
+    ] {
+        assert_eq!(root.code(&format!("ALTER CLUSTER {action}")).await, "00000", "{action}");
+        assert!(fake.last().contains(call), "{action}");
+    }
+    assert_eq!(root.code("ALTER CLUSTER FOLLOW 'u' WITH delay = '-1s'").await, "22023");
+    assert_eq!(root.code("ALTER CLUSTER PROMOTE WITH force, until = '-1s'").await, "42601");
+    assert_eq!(root.code("SELECT 1; ALTER CLUSTER DEMOTE").await, "25001");
+    assert_eq!(world.login("ann").await.unwrap().code("ALTER CLUSTER DEMOTE").await, "42501");
+    assert!(fake.calls.lock().is_empty());
+}
+
+#[tokio::test]
 async fn schedules_are_found_by_id_and_by_name() {
     let (_world, fake, mut root) = with_fake(World::new().await).await;
     let create = "CREATE SCHEDULE IF NOT EXISTS s FOR BACKUP INTO 'u' RECURRING '@hourly' FULL BACKUP '@daily' \
@@ -441,6 +462,9 @@ async fn no_view_log_or_error_has_a_secret() {
         format!("DO $$ BEGIN EXECUTE $e$ BACKUP {SECRETS} $e$; END $$"),
         "BACKUP INTO 'u' WITH encryption_passphrase = ('hush'::int)".to_owned(),
         "ALTER ROLE ann PASSWORD 'hush'".to_owned(),
+        format!("ALTER CLUSTER FOLLOW {SECRETS}"),
+        format!("ALTER CLUSTER FOLLOW {SECRETS} 'hush'"),
+        "ALTER CLUSTER PROMOTE INTO 's3://b?AWS_SECRET_ACCESS_KEY=hush'".to_owned(),
     ] {
         seen += &root.run(&sql).await;
         seen += &other.run("SELECT query FROM pg_stat_activity").await;
