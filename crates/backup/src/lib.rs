@@ -49,6 +49,7 @@ const COPY: &str = "COPY DATABASE";
 const MERGE: &str = "BACKUP MERGE";
 const RESTORE: &str = "RESTORE";
 const STANDBY: &str = "STANDBY";
+const STANDBY_CHECK: &str = "STANDBY CHECK";
 
 /// What a [`Service`] is built from.
 pub struct Parts {
@@ -73,12 +74,14 @@ pub struct Service {
     parts: Parts,
     env: Env,
     metrics: Metrics,
+    standby_gauges: standby::Gauges,
     backup_rate: admission::RateLimit,
     restore_rate: admission::RateLimit,
     selections: PerJob<backing_up::Selection>,
     checks: PerJob<backing_up::ChainCheck>,
     restores: PerJob<restoring::Input>,
     copies: PerJob<copying::Input>,
+    standby_checks: PerJob<standby::CheckInput>,
 }
 
 impl Service {
@@ -87,6 +90,7 @@ impl Service {
         let service = Arc::new(Service {
             env: parts.node.env.child(),
             metrics: Metrics::new(&parts.node.metrics),
+            standby_gauges: standby::Gauges::new(&parts.node.metrics),
             parts,
             backup_rate: admission::RateLimit::default(),
             restore_rate: admission::RateLimit::default(),
@@ -94,6 +98,7 @@ impl Service {
             checks: PerJob::default(),
             restores: PerJob::default(),
             copies: PerJob::default(),
+            standby_checks: PerJob::default(),
         });
         service.parts.connections.add_user(Arc::<Service>::downgrade(&service));
         service
@@ -108,6 +113,7 @@ impl Service {
                 (MERGE, Arc::new(merging::MergeWorker(self.clone()))),
                 (RESTORE, Arc::new(restoring::RestoreWorker(self.clone()))),
                 (STANDBY, Arc::new(standby::StandbyWorker(self.clone()))),
+                (STANDBY_CHECK, Arc::new(standby::CheckWorker(self.clone()))),
             ],
             planners: vec![(BACKUP, Arc::new(schedule::BackupPlanner(self.env.rng().child())))],
         }

@@ -73,6 +73,7 @@ impl Service {
         metrics.overdue.set(due.map(since).fold(0.0, f64::max));
         metrics.damaged.set(states.iter().filter(|state| state.is_damaged).count() as i64);
         metrics.schedules.set(schedules.len() as i64);
+        self.standby_gauges.update(now);
     }
 }
 

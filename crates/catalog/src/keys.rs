@@ -10,6 +10,7 @@
 //!   02 a g p                       the pinned plans
 //!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
+//!   02 a i c                       the last check of a standby
 //!   02 a i l, 02 a i p, 02 a i s   what a standby is loading; the last promotion; the state of a standby
 //!   02 a j …                       jobs and schedules (`jobs::keys`)
 //!   02 a k <id>                    the private storage of a load that is not published yet
@@ -208,6 +209,11 @@ pub fn standby() -> Key {
 /// The layers that a standby has begun to load as blocks.
 pub fn standby_load() -> Key {
     Key::from([&apart(b'i'), b"l".as_slice()].concat())
+}
+
+/// The last comparison of a standby with the backups of its primary.
+pub fn standby_check() -> Key {
+    Key::from([&apart(b'i'), b"c".as_slice()].concat())
 }
 
 /// The last promotion of the cluster.

@@ -86,7 +86,10 @@ impl Follower<'_> {
             self.service.node().garbage.notify_one();
         }
         (self.following, self.load) = (next, None);
-        Ok(())
+        match batch.layers.last() {
+            Some(last) => self.check_after(last).await,
+            None => Ok(()),
+        }
     }
 
     async fn read_batch(&self, collection: &Collection, names: Vec<LayerName>) -> Result<Batch> {

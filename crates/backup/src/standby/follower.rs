@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use backup_files::{Collection, LayerName};
+use backup_files::{Collection, Layer, LayerName};
 use base::Timestamp;
 use bytes::Bytes;
 use exec::backups::Reach;
@@ -68,6 +68,8 @@ pub struct Follower<'a> {
     /// As it is stored.
     pub following: Following,
     pub load: Option<Load>,
+    /// The last full backup whose check it has started.
+    pub checked: Option<LayerName>,
 }
 
 /// Returns when the cluster is a primary.
@@ -78,7 +80,7 @@ async fn follow(service: &Service, job: &Run) -> Result<Option<OwedFence>> {
     let (standby, load) = reading.await?;
     let following = standby.as_ref().and_then(Standby::following).filter(|it| it.job == job.id());
     let Some(following) = following.cloned() else { return Ok(None) };
-    let mut follower = Follower { service, job, following, load };
+    let mut follower = Follower { service, job, following, load, checked: None };
     let promoted = match Box::pin(follower.catch_up()).await {
         Ok(()) => Box::pin(follower.promote()).await,
         Err(error) => Err(error),
@@ -142,6 +144,18 @@ impl Follower<'_> {
         let Some(load) = &self.load else { return finder.next(collection, &self.following, limit).await };
         let is_due = self.following.position.is_none() || load.layers.iter().all(|layer| layer.end <= limit);
         Ok(if is_due { load.layers.clone() } else { Vec::new() })
+    }
+
+    /// After a layer was applied: starts the check against the last full backup before it.
+    pub async fn check_after(&mut self, applied: &Layer) -> Result<()> {
+        let full = applied.manifest.follows.iter().find(|layer| layer.is_full());
+        if let Some(full) = full.filter(|full| self.checked.as_ref() != Some(*full))
+            && self.following.goal.is_none()
+            && self.service.start_check(full).await?
+        {
+            self.checked = Some(full.clone());
+        }
+        Ok(())
     }
 
     /// Removes the pieces of the last load.

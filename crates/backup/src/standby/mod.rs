@@ -9,9 +9,11 @@
 //! The clusters share only a store.
 
 mod apply;
+mod check;
 mod demotion;
 mod follow;
 mod follower;
+mod gauges;
 mod layers;
 mod load;
 mod notes;
@@ -27,9 +29,11 @@ use exec::backups::{Caller, RoleChange, StandbyState, StandbyStatus};
 use exec_state::transaction::{ReadsAt, Tx};
 use jobs::{Error, Result, State};
 
+pub use self::check::{CheckInput, CheckWorker};
 pub use self::follower::StandbyWorker;
-use self::record::Promotion;
+pub use self::gauges::Gauges;
 pub use self::record::Standby;
+use self::record::{Check, Promotion};
 use crate::destination::Destination;
 use crate::error::failed;
 use crate::{Service, whole_microseconds};
@@ -51,9 +55,9 @@ impl Service {
     pub(crate) async fn standby_status(&self) -> Result<StandbyStatus> {
         let jobs = &self.node().durable_jobs;
         let reading = jobs.transact(&(), |txn, ()| {
-            Box::pin(async move { Ok((Standby::read(txn).await?, Promotion::read(txn).await?)) })
+            Box::pin(async move { Ok((Standby::read(txn).await?, Promotion::read(txn).await?, Check::read(txn).await?)) })
         });
-        let (standby, promotion) = reading.await?;
+        let (standby, promotion, check) = reading.await?;
         let mut status = StandbyStatus { cluster: self.parts.cluster, ..StandbyStatus::default() };
         match standby {
             None => {
@@ -77,6 +81,9 @@ impl Service {
                 status.position = following.position;
                 status.delay = following.delay;
                 status.job = Some(following.job);
+                if let Some(finding) = check.filter(|it| it.full.chain == following.chain).and_then(|it| it.finding) {
+                    (status.checked_at, status.difference) = (Some(finding.position), finding.difference);
+                }
                 status.error = match jobs.status(following.job).await {
                     Ok(job) if job.state == State::Running => job.obstacle,
                     Ok(job) if job.state == State::Paused => {

@@ -87,6 +87,22 @@ pub struct Load {
     pub spans: Vec<Span>,
 }
 
+/// The last [check](super::check) that a standby has started.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Check {
+    pub full: LayerName,
+    pub job: JobId,
+    /// That of the last check of this chain that has come to its end.
+    pub finding: Option<Finding>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Finding {
+    pub position: Timestamp,
+    /// For people. It may name a table.
+    pub difference: Option<String>,
+}
+
 impl Standby {
     /// `None` for a primary.
     pub async fn read(txn: &mut Transaction) -> txn::Result<Option<Standby>> {
@@ -127,6 +143,16 @@ impl Promotion {
 impl Load {
     pub async fn read(txn: &mut Transaction) -> txn::Result<Option<Load>> {
         read(txn, keys::standby_load()).await
+    }
+}
+
+impl Check {
+    pub async fn read(txn: &mut Transaction) -> txn::Result<Option<Check>> {
+        read(txn, keys::standby_check()).await
+    }
+
+    pub fn write(&self, txn: &mut Transaction) -> txn::Result<()> {
+        txn.put(keys::standby_check(), encode(self))
     }
 }
 

@@ -62,6 +62,18 @@ pub struct StandbyStatus {
     pub job: Option<JobId>,
     /// Why it does not advance.
     pub error: Option<String>,
+    /// The position at which a standby has last compared its rows with the backups.
+    pub checked_at: Option<Timestamp>,
+    /// What that has found. It may name a table of any database.
+    pub difference: Option<String>,
+}
+
+impl StandbyStatus {
+    /// The age of a standby's position at this time of the wall clock.
+    pub fn lag(&self, wall: u64) -> Option<Duration> {
+        let follows = matches!(self.state, StandbyState::Following | StandbyState::Promoting);
+        self.position.filter(|_| follows).map(|position| Duration::from_nanos(wall.saturating_sub(position.wall)))
+    }
 }
 
 /// What a cluster does.
@@ -83,6 +95,16 @@ pub enum StandbyState {
 }
 
 impl StandbyState {
+    /// All states.
+    pub const ALL: [StandbyState; 6] = [
+        StandbyState::Primary,
+        StandbyState::Loading,
+        StandbyState::Following,
+        StandbyState::Promoting,
+        StandbyState::Demoted,
+        StandbyState::Replaced,
+    ];
+
     /// The name in SQL.
     pub fn name(self) -> &'static str {
         match self {

@@ -888,6 +888,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         kinds.workers.push(exec::build_jobs::worker(node));
         self.spawn_until_stop("jobs", node.durable_jobs.clone().work(kinds));
         self.spawn_until_stop("fence", backups.clone().watch_fence());
+        self.spawn_until_stop("state of the standby", backups.clone().measure_standby());
         backups
     }
 
