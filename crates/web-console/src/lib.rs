@@ -29,6 +29,7 @@ mod request;
 mod runbooks;
 mod samples;
 mod sessions;
+mod standby;
 mod statement;
 mod statements;
 mod streams;

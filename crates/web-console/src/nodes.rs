@@ -11,7 +11,7 @@ use super::html::{Html, Tone, optional, table, text};
 use super::layout::{note, tile, warning};
 use super::outage_problems::Present;
 use super::overview::Overview;
-use super::{Visit, problems, ranges, regions, units};
+use super::{Visit, problems, ranges, regions, standby, units};
 
 /// The part of one node in all ranges.
 #[derive(Clone, Copy, Default)]
@@ -25,10 +25,11 @@ struct Share {
 pub async fn page(visit: &Visit<'_>) -> Html {
     let status = &visit.parts().ranges;
     let (network, me) = (status.peers.network(), status.store.node());
-    let (others, listed, conflicts, overview) = tokio::join!(
+    let (others, listed, conflicts, standby, overview) = tokio::join!(
         visit.parts().facts_of_others(),
         ranges::list(visit),
         unasked_conflicts(visit),
+        standby::section(visit),
         visit.console.overviews.get(visit, "", Box::pin(Overview::new(visit)))
     );
     let facts: BTreeMap<NodeId, NodeFacts> =
@@ -125,6 +126,10 @@ pub async fn page(visit: &Visit<'_>) -> Html {
     ];
     let mut present = Present { visit, down: &down, ranges: all }.problems(&overview.outages);
     present.extend(problems::of_pins(visit));
+    if let Some((tile, problems)) = standby {
+        tiles.insert(0, tile);
+        present.extend(problems);
+    }
     html!(
         r#"{}{}{}{}{}{}{}<div class="tiles">{}</div>{}{}{}"#,
         problems::banner(present.iter().chain(&overview.problems).collect(), &visit.query),
