@@ -169,6 +169,7 @@ impl VirtualTable {
             "holdfast_multi_range_statements" => &[Topic::Statements],
             "holdfast_jobs" => &[Topic::Jobs],
             "holdfast_schedules" => &[Topic::Schedules],
+            "holdfast_standby" => &[Topic::Standby],
             _ => &[],
         }
     }

@@ -164,6 +164,8 @@ pub enum Topic {
     Jobs,
     /// The schedules.
     Schedules,
+    /// The role of the cluster.
+    Standby,
 }
 
 /// A view of the replication slots.
@@ -212,6 +214,8 @@ pub struct ClusterReport {
     pub jobs: Vec<JobStatus>,
     /// The rows of SHOW SCHEDULES for the current user.
     pub schedules: Vec<Vec<datum::Datum>>,
+    /// The row of holdfast_standby, if the current user sees it.
+    pub standby: Option<Vec<datum::Datum>>,
 }
 
 /// The statistics of one statement, for pg_stat_statements.

@@ -1,8 +1,9 @@
-//! The statistics of statements and holdfast_jobs, whose rows come from all nodes that answer, and holdfast_schedules.
+//! The statistics of statements and holdfast_jobs, whose rows come from all nodes that answer; holdfast_schedules and
+//! holdfast_standby.
 
 use catalog::system;
 use catalog::system_tables::statistics::{
-    HOLDFAST_JOBS, HOLDFAST_MULTI_RANGE_STATEMENTS, HOLDFAST_SCHEDULES, PG_STAT_STATEMENTS,
+    HOLDFAST_JOBS, HOLDFAST_MULTI_RANGE_STATEMENTS, HOLDFAST_SCHEDULES, HOLDFAST_STANDBY, PG_STAT_STATEMENTS,
     PG_STAT_STATEMENTS_INFO,
 };
 use datum::{Batch, Datum, Result, Type};
@@ -17,6 +18,7 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&HOLDFAST_MULTI_RANGE_STATEMENTS, multi_range_statements),
     virtual_table(&HOLDFAST_JOBS, jobs),
     virtual_table(&HOLDFAST_SCHEDULES, schedules),
+    virtual_table(&HOLDFAST_STANDBY, standby),
 ];
 
 /// What a role sees in place of a statement that it may not see.
@@ -114,5 +116,11 @@ fn jobs(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn schedules(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Batch::new(HOLDFAST_SCHEDULES.columns.len());
     ctx.report.schedules.iter().for_each(|row| rows.push_row(row));
+    Ok(rows)
+}
+
+fn standby(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Batch::new(HOLDFAST_STANDBY.columns.len());
+    ctx.report.standby.iter().for_each(|row| rows.push_row(row));
     Ok(rows)
 }

@@ -36,7 +36,9 @@ fn problems(status: &StandbyStatus, lag: Option<Duration>) -> Vec<Problem> {
     let demoted = match status.state {
         StandbyState::Demoted => Some("Perhaps no site takes writes."),
         StandbyState::Replaced => Some("The other site takes the writes, and this one does not follow it."),
-        StandbyState::Primary | StandbyState::Loading | StandbyState::Following | StandbyState::Promoting => None,
+        StandbyState::Primary | StandbyState::Loading | StandbyState::Following | StandbyState::Promoting => {
+            None
+        }
     };
     // The text of a difference may name a table of any database.
     let differs = status.difference.as_ref().map(|_| "Its last check has failed: see holdfast_standby.");
@@ -48,7 +50,14 @@ fn problems(status: &StandbyStatus, lag: Option<Duration>) -> Vec<Problem> {
     ];
     let problem = |(title, detail): (&'static str, Option<Html>)| {
         let evidence = Page::Jobs.path().to_owned();
-        Some(Problem { tone: Tone::Bad, state: State::Now, title, detail: detail?, evidence, runbook: "standby" })
+        Some(Problem {
+            tone: Tone::Bad,
+            state: State::Now,
+            title,
+            detail: detail?,
+            evidence,
+            runbook: "standby",
+        })
     };
     found.into_iter().filter_map(problem).collect()
 }

@@ -54,7 +54,8 @@ impl Worker for CheckWorker {
             let (service, details): (_, Details) = (&self.0, decode(job.details())?);
             let input = service.check_input(job.id(), &details).await?;
             if job.stage() < COMPARING {
-                let stage = Stage { number: COMPARING, activity: "comparing rows".to_owned(), percent: 0..100 };
+                let stage =
+                    Stage { number: COMPARING, activity: "comparing rows".to_owned(), percent: 0..100 };
                 let pieces = spans::pieces_of_files(&input.path, &input.spans, &input.collection.limits);
                 job.begin_stage(stage, pieces).await?;
             }

@@ -28,10 +28,22 @@ impl Gauges {
         Gauges {
             status: parking_lot::Mutex::default(),
             states: StandbyState::ALL.into_iter().map(state).collect(),
-            lag: registry.float_gauge("standby_lag_seconds", &[], "Age of the primary's state that a standby shows."),
-            delay: registry.float_gauge("standby_delay_seconds", &[], "How far a standby should stay behind."),
+            lag: registry.float_gauge(
+                "standby_lag_seconds",
+                &[],
+                "Age of the primary's state that a standby shows.",
+            ),
+            delay: registry.float_gauge(
+                "standby_delay_seconds",
+                &[],
+                "How far a standby should stay behind.",
+            ),
             stopped: registry.gauge("standby_stopped", &[], "1 while a standby is paused or has an error."),
-            differs: registry.gauge("standby_differs", &[], "1 if the last check of a standby has found a difference."),
+            differs: registry.gauge(
+                "standby_differs",
+                &[],
+                "1 if the last check of a standby has found a difference.",
+            ),
         }
     }
 

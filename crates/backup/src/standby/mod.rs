@@ -55,7 +55,9 @@ impl Service {
     pub(crate) async fn standby_status(&self) -> Result<StandbyStatus> {
         let jobs = &self.node().durable_jobs;
         let reading = jobs.transact(&(), |txn, ()| {
-            Box::pin(async move { Ok((Standby::read(txn).await?, Promotion::read(txn).await?, Check::read(txn).await?)) })
+            Box::pin(async move {
+                Ok((Standby::read(txn).await?, Promotion::read(txn).await?, Check::read(txn).await?))
+            })
         });
         let (standby, promotion, check) = reading.await?;
         let mut status = StandbyStatus { cluster: self.parts.cluster, ..StandbyStatus::default() };
@@ -81,7 +83,9 @@ impl Service {
                 status.position = following.position;
                 status.delay = following.delay;
                 status.job = Some(following.job);
-                if let Some(finding) = check.filter(|it| it.full.chain == following.chain).and_then(|it| it.finding) {
+                if let Some(finding) =
+                    check.filter(|it| it.full.chain == following.chain).and_then(|it| it.finding)
+                {
                     (status.checked_at, status.difference) = (Some(finding.position), finding.difference);
                 }
                 status.error = match jobs.status(following.job).await {

@@ -55,6 +55,11 @@ system_tables! { PG_CATALOG:
         query Text, wait_event_type Text, wait_event Text, lock Text, blocker_pid Int4, blocker_usename Name,
         blocker_application_name Text, blocker_state Text, blocker_xact_start TimestampTz, blocker_query Text,
     }
+    HOLDFAST_STANDBY = holdfast_standby(12905) {
+        state Text, cluster_id Uuid, cluster_version Int8, source_cluster_id Uuid, source_time TimestampTz,
+        lag Interval, delay Interval, demoted_at TimestampTz, job_id Int8, error Text, checked_at TimestampTz,
+        difference Text,
+    }
     HOLDFAST_STATEMENT_HISTORY = holdfast_statement_history(12971) {
         recorded_at TimestampTz, node_id Int8, interval_time Float8, userid Oid, usename Name, dbid Oid,
         datname Name, queryid Int8, planid Int8, query Text, plan Text, calls Int8, errors Int8,

@@ -3,11 +3,15 @@
 //! A moment that can be restored comes twice. As a numeric it is exact. As a timestamptz it is rounded to microseconds,
 //! always towards the time that the backups cover.
 
+use std::time::Duration;
+
 use ::jobs::{JobStatus, ScheduleStatus};
 use base::Timestamp;
 use base::thresholds::{self, Unit};
+use base::version::Version;
 use catalog::system_tables::statistics::HOLDFAST_SCHEDULES;
 use datum::Type::{Bytea, Float8, Int8, Numeric, Text, TimestampTz};
+use datum::datetime::Interval;
 use datum::{Datum, Error, Type};
 use sql::statement::JobCommand;
 
@@ -181,6 +185,29 @@ pub fn role(status: &StandbyStatus) -> Row {
         Datum::text(status.state.name()),
         optional(status.position, rounded_down),
         optional(status.demoted_at, rounded_up),
+    ]
+}
+
+/// The row of holdfast_standby. `wall` is the time of the node's clock.
+pub(crate) fn standby(status: &StandbyStatus, version: Version, wall: u64) -> Row {
+    let id = |cluster: u128| Datum::Uuid(cluster.to_be_bytes());
+    let interval = |length: Duration| {
+        let micros = i64::try_from(length.as_micros()).unwrap_or(i64::MAX);
+        Datum::Interval(Interval { months: 0, days: 0, micros })
+    };
+    vec![
+        Datum::text(status.state.name()),
+        id(status.cluster),
+        int8(version.0.into()),
+        optional(status.source_cluster, id),
+        optional(status.position, rounded_down),
+        optional(status.lag(wall), interval),
+        optional(status.job.map(|_| status.delay), interval),
+        optional(status.demoted_at, rounded_up),
+        optional(status.job, |job| int8(job.0)),
+        optional(status.error.as_ref(), Datum::text),
+        optional(status.checked_at, rounded_down),
+        optional(status.difference.as_ref(), Datum::text),
     ]
 }
 

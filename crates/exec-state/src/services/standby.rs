@@ -72,7 +72,9 @@ impl StandbyStatus {
     /// The age of a standby's position at this time of the wall clock.
     pub fn lag(&self, wall: u64) -> Option<Duration> {
         let follows = matches!(self.state, StandbyState::Following | StandbyState::Promoting);
-        self.position.filter(|_| follows).map(|position| Duration::from_nanos(wall.saturating_sub(position.wall)))
+        self.position
+            .filter(|_| follows)
+            .map(|position| Duration::from_nanos(wall.saturating_sub(position.wall)))
     }
 }
 

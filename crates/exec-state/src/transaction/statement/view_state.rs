@@ -145,6 +145,7 @@ pub fn gather<'a>(
             Topic::Schedules => {
                 report.schedules = session.schedules().await?.iter().map(job_rows::schedule).collect()
             }
+            Topic::Standby => report.standby = session.standby_row().await?,
             Topic::Jobs => {
                 let mut answers = node.jobs().await;
                 answers.found.iter_mut().for_each(|it| it.hide_with(|stored| session.hide_values(stored)));
