@@ -268,10 +268,19 @@ const BUGS: &[(&str, &str, fn())] = &[
         exec(exec::planted::Bug::ClearIgnoresProtection)
     }),
     ("new-span-from-after", "--faults hand-over --workloads backup", || {
-        std::mem::forget(backup::planted::plant(backup::planted::Bug::NewSpanFromAfter));
+        backup(backup::planted::Bug::NewSpanFromAfter)
     }),
+    ("position-before-layer", "--workloads standby --changes switchover,switchover --latency 2", || backup(backup::planted::Bug::PositionBeforeLayer)),
+    ("layer-after-gap", "--workloads standby --changes gap", || backup(backup::planted::Bug::LayerAfterGap)),
+    ("writer-passes-demotion", "--workloads standby --changes switchover", || exec(exec::planted::Bug::WriterPassesDemotion)),
+    ("layer-keeps-version", "--workloads standby --changes switchover,switchover", || backup(backup::planted::Bug::LayerKeepsVersion)),
+    ("promote-without-fence", "--workloads standby --changes race", || backup(backup::planted::Bug::PromoteWithoutFence)),
+    ("promote-before-last-layer", "--workloads standby --changes switchover", || backup(backup::planted::Bug::PromoteBeforeLastLayer)),
+    ("failover-keeps-ids", "--workloads standby --changes failover,switchover", || backup(backup::planted::Bug::FailoverKeepsIds)),
+    ("follow-with-lost-tail", "--workloads standby --changes takeover", || backup(backup::planted::Bug::FollowWithLostTail)),
+    ("block-outlasts-role", "--workloads standby --changes switchover,switchover", || exec(exec::planted::Bug::BlockOutlastsRole)),
     ("first-span-only", "--faults hand-over --workloads backup,tenants", || {
-        std::mem::forget(backup::planted::plant(backup::planted::Bug::FirstSpanOnly));
+        backup(backup::planted::Bug::FirstSpanOnly)
     }),
     ("copy-reads-present", "--faults hand-over --workloads copies", || {
         exec(exec::planted::Bug::CopyReadsPresent)
@@ -685,6 +694,12 @@ fn range(bug: range::planted::Bug) {
 #[cfg(debug_assertions)]
 fn storage(bug: storage::planted::Bug) {
     std::mem::forget(storage::planted::plant(bug));
+}
+
+/// Activates a bug of `backup` until the program ends.
+#[cfg(debug_assertions)]
+fn backup(bug: backup::planted::Bug) {
+    std::mem::forget(backup::planted::plant(bug));
 }
 
 /// Activates a bug of `catalog` until the program ends.

@@ -1,17 +1,20 @@
 //! What the operator does to the two sites, and what must hold afterwards.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::time::Duration;
 
 use base::env::Rng;
 use external_storage::{MemoryStore, Store as _};
 use futures::FutureExt as _;
+use tokio::time::sleep;
 
 use super::Drill;
 use super::clients::BUILD_ONLINE;
 use super::ledger::Ids;
-use super::sites::{PASSPHRASE, folder, url};
-use crate::session::{Rows, Session};
+use super::sites::{PASSPHRASE, Pending, folder, url};
+use crate::session::{Outcome, Rows, Session};
 use crate::workload::ask;
 
 /// The columns of the row that each change of role returns.
@@ -36,6 +39,12 @@ pub enum Change {
     Takeover,
     /// An increment is missing for a while.
     Gap,
+}
+
+/// A transaction that tries to commit after a switchover.
+struct LateTransfer {
+    may_commit: Rc<Cell<bool>>,
+    pending: Pending<()>,
 }
 
 impl Change {
@@ -76,6 +85,9 @@ impl Drill<'_> {
         let (old, new) = (self.primary, self.standby());
         self.mark += 1_000;
         self.sites.ask(old, &format!("SELECT setval('marks', {})", self.mark))?;
+        // The blocks that this takes are still there when the site is the primary again.
+        self.check_marks()?;
+        let late = self.begin_late_transfer()?;
         let demoted_at = column(&self.sites.ask(old, "ALTER CLUSTER DEMOTE")?, DEMOTED_AT)?;
         let promote = format!("ALTER CLUSTER PROMOTE INTO {} WITH demoted_at = '{demoted_at}'", url(new));
         let undo = "ALTER CLUSTER PROMOTE";
@@ -94,6 +106,8 @@ impl Drill<'_> {
             (true, false) => base::sometimes!("a switchover was undone"),
             (false, true) => self.primary = new,
         }
+        late.may_commit.set(true);
+        self.sites.finish(late.pending)?;
         self.check_transfers()?;
         self.check_marks()?;
         if self.primary == new {
@@ -103,6 +117,29 @@ impl Drill<'_> {
             base::sometimes!("an old primary follows after a switchover");
         }
         Ok(())
+    }
+
+    /// SB3: opens a transaction at the primary, in a session that a demotion does not end.
+    fn begin_late_transfer(&mut self) -> Result<LateTransfer, String> {
+        let (has_written, may_commit) = (Rc::new(Cell::new(false)), Rc::new(Cell::new(false)));
+        let (shared, written, commits) = (self.sites.shared.clone(), has_written.clone(), may_commit.clone());
+        let transfer = async move |session: &Session| {
+            // At a primary it does nothing else.
+            ask(session, "ALTER CLUSTER PROMOTE", &[]).await?;
+            let id = shared.ledger.borrow_mut().begin();
+            ask(session, &format!("BEGIN; INSERT INTO transfers (id) VALUES ({id})"), &[]).await?;
+            written.set(true);
+            while !commits.get() {
+                sleep(Duration::from_millis(10)).await;
+            }
+            if session.ask("COMMIT").await.is_ok() {
+                shared.ledger.borrow_mut().end(id, Outcome::Done);
+            }
+            Ok(())
+        };
+        let pending = self.sites.begin(self.primary, None, "a late transfer", transfer);
+        self.sites.run_until("an open transfer", |_| has_written.get().then_some(()))?;
+        Ok(LateTransfer { may_commit, pending })
     }
 
     /// SB5, SB7 and SB8: the old primary stops, and shows exactly what the new one lacks.
@@ -181,7 +218,7 @@ impl Drill<'_> {
                     return Ok(());
                 }
             }
-            tokio::time::sleep(4 * TWO_INCREMENTS).await;
+            sleep(4 * TWO_INCREMENTS).await;
             Ok(())
         };
         drop(self.sites.begin(self.primary, None, "a build", build));

@@ -18,11 +18,13 @@ use crate::workload::{ask, judged, linger};
 pub const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 /// Each can run in any state, and builds are online.
-const MIGRATIONS: [&str; 11] = [
+const MIGRATIONS: [&str; 13] = [
     "CREATE INDEX IF NOT EXISTS items_n ON items (n)",
     "DROP INDEX IF EXISTS items_n",
     "ALTER TABLE items ADD COLUMN IF NOT EXISTS extra int DEFAULT 7",
     "ALTER TABLE items DROP COLUMN IF EXISTS extra",
+    "ALTER TABLE items ADD COLUMN IF NOT EXISTS body text; UPDATE items SET body = repeat(n::text, 4100) WHERE id < 3",
+    "ALTER TABLE items DROP COLUMN IF EXISTS body",
     "ALTER TABLE items ALTER n TYPE bigint USING n + 1",
     "CREATE TABLE IF NOT EXISTS copies AS TABLE items",
     "DROP TABLE IF EXISTS copies",

@@ -118,6 +118,24 @@ fn vx1_to_vx8_vector_searches_agree_with_exact_ones_under_faults() {
     all_succeed(["1", "12"].into_iter().map(|seed| (seed.to_owned(), options.to_vec())));
 }
 
+/// Seeds 1 and 4 have a site with three nodes.
+#[test]
+fn sb1_to_sb9_two_clusters_change_their_roles_under_faults() {
+    let mut output = String::new();
+    for (seed, changes) in [("0", "gap,undo,takeover"), ("1", "switchover,switchover"), ("4", "race,failover")] {
+        let done = simulate(seed, &["--workloads", "standby", "--changes", changes]);
+        output += &String::from_utf8_lossy(&done.stdout);
+        assert!(done.status.success(), "{output}");
+    }
+    for state in [
+        "a standby has compared its rows with the backups",
+        "an old primary follows after a switchover",
+        "an old primary has shown lost commits",
+    ] {
+        assert!(output.contains(state), "never reached: {state}\n{output}");
+    }
+}
+
 /// Otherwise a failure could not be repeated.
 #[test]
 fn a_seed_always_gives_the_same_run() {
