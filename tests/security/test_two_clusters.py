@@ -97,6 +97,7 @@ WORK = [
     "CREATE EXTERNAL CONNECTION vault AS 'nodelocal://1/$secret'",
     "BACKUP TABLE closed INTO 'external://vault' WITH encryption_passphrase = '$secret'",
     "ALTER CLUSTER PROMOTE INTO 'nodelocal://1/$secret'",
+    "CREATE SCHEDULE FOR BACKUP INTO 'external://vault/standby' WITH standby, encryption_passphrase = '$secret' RECURRING '@hourly'",
     "CREATE PUBLICATION everything FOR ALL TABLES",
     "CREATE DATABASE copied TEMPLATE elsewhere",
 ]
@@ -196,6 +197,8 @@ class Reader:
         manual = "".join(page.read_text() for page in sorted((ROOT / "docs").rglob("*.md")))
         for statement in sorted(set(re.findall(r"\bSHOW(?: [A-Z]+\b)+", manual))):
             self.ask(statement, statement, alone=True)
+        for change in "FOLLOW 'external://vault/standby'", "FOLLOW 'external://none'", "DEMOTE", "PROMOTE":
+            self.ask(f"ALTER CLUSTER {change}", alone=True)
 
     def ask_about_copies(self):
         self.ask(f"CREATE DATABASE mine TEMPLATE holdfast AS OF SYSTEM TIME {self.moment}", alone=True)
