@@ -270,15 +270,31 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("new-span-from-after", "--faults hand-over --workloads backup", || {
         backup(backup::planted::Bug::NewSpanFromAfter)
     }),
-    ("position-before-layer", "--workloads standby --changes switchover,switchover --latency 2", || backup(backup::planted::Bug::PositionBeforeLayer)),
+    ("position-before-layer", "--workloads standby --changes switchover,switchover --latency 2", || {
+        backup(backup::planted::Bug::PositionBeforeLayer)
+    }),
     ("layer-after-gap", "--workloads standby --changes gap", || backup(backup::planted::Bug::LayerAfterGap)),
-    ("writer-passes-demotion", "--workloads standby --changes switchover", || exec(exec::planted::Bug::WriterPassesDemotion)),
-    ("layer-keeps-version", "--workloads standby --changes switchover,switchover", || backup(backup::planted::Bug::LayerKeepsVersion)),
-    ("promote-without-fence", "--workloads standby --changes race", || backup(backup::planted::Bug::PromoteWithoutFence)),
-    ("promote-before-last-layer", "--workloads standby --changes switchover", || backup(backup::planted::Bug::PromoteBeforeLastLayer)),
-    ("failover-keeps-ids", "--workloads standby --changes failover,switchover", || backup(backup::planted::Bug::FailoverKeepsIds)),
-    ("follow-with-lost-tail", "--workloads standby --changes takeover", || backup(backup::planted::Bug::FollowWithLostTail)),
-    ("block-outlasts-role", "--workloads standby --changes switchover,switchover", || exec(exec::planted::Bug::BlockOutlastsRole)),
+    ("writer-passes-demotion", "--workloads standby --changes switchover", || {
+        exec(exec::planted::Bug::WriterPassesDemotion)
+    }),
+    ("layer-keeps-version", "--workloads standby --changes switchover,switchover", || {
+        backup(backup::planted::Bug::LayerKeepsVersion)
+    }),
+    ("promote-without-fence", "--workloads standby --changes race", || {
+        backup(backup::planted::Bug::PromoteWithoutFence)
+    }),
+    ("promote-before-last-layer", "--workloads standby --changes switchover", || {
+        backup(backup::planted::Bug::PromoteBeforeLastLayer)
+    }),
+    ("failover-keeps-ids", "--workloads standby --changes failover,switchover", || {
+        backup(backup::planted::Bug::FailoverKeepsIds)
+    }),
+    ("follow-with-lost-tail", "--workloads standby --changes takeover", || {
+        backup(backup::planted::Bug::FollowWithLostTail)
+    }),
+    ("block-outlasts-role", "--workloads standby --changes switchover,switchover", || {
+        exec(exec::planted::Bug::BlockOutlastsRole)
+    }),
     ("first-span-only", "--faults hand-over --workloads backup,tenants", || {
         backup(backup::planted::Bug::FirstSpanOnly)
     }),

@@ -122,7 +122,9 @@ fn vx1_to_vx8_vector_searches_agree_with_exact_ones_under_faults() {
 #[test]
 fn sb1_to_sb9_two_clusters_change_their_roles_under_faults() {
     let mut output = String::new();
-    for (seed, changes) in [("0", "gap,undo,takeover"), ("1", "switchover,switchover"), ("4", "race,failover")] {
+    for (seed, changes) in
+        [("0", "gap,undo,takeover"), ("1", "switchover,switchover"), ("4", "race,failover")]
+    {
         let done = simulate(seed, &["--workloads", "standby", "--changes", changes]);
         output += &String::from_utf8_lossy(&done.stdout);
         assert!(done.status.success(), "{output}");
