@@ -73,6 +73,8 @@ async fn the_usual_forms_of_a_search_use_the_index() {
         "SELECT id FROM t WHERE 1 - (v <-> $Q) > -1 ORDER BY v <-> $Q LIMIT 5",
         "SELECT id, rank() OVER (ORDER BY v <-> $Q) FROM t ORDER BY v <-> $Q LIMIT 20",
         "SELECT id, row_number() OVER (ORDER BY v <-> $Q) AS n FROM t ORDER BY n LIMIT 20",
+        "SELECT id, rank() OVER (ORDER BY v <-> (SELECT v FROM t WHERE id = 7)) FROM t
+         ORDER BY v <-> (SELECT v FROM t WHERE id = 7) LIMIT 20",
         "SELECT * FROM (SELECT id, row_number() OVER (ORDER BY v <-> $Q) AS n FROM t) s WHERE n <= 5",
         "WITH near AS MATERIALIZED (SELECT id FROM t ORDER BY v <-> $Q LIMIT 5) SELECT * FROM near ORDER BY id",
     ] {

@@ -14,7 +14,7 @@ use sql_parser::stack::with_stack;
 use super::pull_up::read_through;
 use super::rewrite::Columns;
 use super::{Planner, filtered};
-use crate::logical::{ApplyUse, ColId, Rel, varies};
+use crate::logical::{ApplyUse, ColId, Rel, same_subquery, varies};
 use crate::plan::JoinKind;
 
 /// The input of a LIMIT, as a LATERAL subquery after one row with such vectors. `None` if it computes none.
@@ -24,6 +24,7 @@ pub(super) fn computed_first(planner: &Planner<'_>, input: &Rel) -> Option<Rel> 
     }
     let (mut first, mut rest) = (Rel::unit(), input.clone());
     move_vectors(planner, &mut rest, &mut first, false);
+    share_equal_subqueries(&first, &mut rest);
     let kind = ApplyUse::Lateral { outer: false, on: None };
     (!first.cols().is_empty()).then(|| Rel::Apply { input: Box::new(first), inner: Box::new(rest), kind })
 }
@@ -82,6 +83,22 @@ fn without_vector(planner: &Planner<'_>, rel: &mut Rel, first: &mut Rel) -> Opti
             Some(filtered(other.take(), std::mem::take(on)))
         }
         _ => None,
+    }
+}
+
+/// Lets `rest` read only one of the equal subqueries in `first`, so that a window and an order can have the same key.
+fn share_equal_subqueries(first: &Rel, rest: &mut Rel) {
+    let mut subqueries: Vec<(&Rel, &ApplyUse)> = Vec::new();
+    for node in std::iter::successors(Some(first), |node| node.inputs().first().copied()) {
+        if let Rel::Apply { inner, kind, .. } = node {
+            subqueries.push((&**inner, kind));
+        }
+    }
+    while let Some(own) = subqueries.pop() {
+        let equal = subqueries.iter().copied().find(|other| same_subquery(own, *other, &|a, b| a == b));
+        if let Some((from, to)) = own.1.result().zip(equal.and_then(|(_, kind)| kind.result())) {
+            rest.map_exprs(&mut |expr| expr.remap_columns(&|id| if id == from { to } else { id }));
+        }
     }
 }
 
