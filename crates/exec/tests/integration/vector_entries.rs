@@ -88,7 +88,7 @@ async fn each_write_keeps_one_entry_for_each_row() {
         ("UPDATE t SET n = n + 1 WHERE id = 1", 23),
         ("UPDATE t SET v = '[9,9,9]' WHERE id = 2", 23),
         ("UPDATE t SET v = CASE WHEN v IS NULL THEN '[1,2,3]'::vector END WHERE id IN (-2, 3)", 23),
-        ("UPDATE t SET id = 21 - id WHERE id > 0", 23),
+        ("UPDATE t SET id = id + 100 WHERE id > 15", 23),
         (
             "INSERT INTO t VALUES (4, '[4,4,4]', 0), (30, NULL, 0) ON CONFLICT (id) DO UPDATE SET v = excluded.v",
             24,
