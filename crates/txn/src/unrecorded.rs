@@ -3,20 +3,13 @@
 //! Such a scan passes many rows that the statement does not depend on. So it stays out of the read set, and the caller
 //! records the span of each lookup when it uses the rows, as with a read ahead (RA2).
 
-use std::time::Duration;
-
 use base::Span;
-use proto::{BoxFuture, KvError, Reading, Request, Response, ScanRequest, ScanResponse};
+use proto::{BoxFuture, Reading, Request, Response, ScanRequest, ScanResponse};
 
 use crate::planted::{self, Bug};
 use crate::scan::ScanOptions;
 use crate::transaction::Transaction;
 use crate::view::Snapshot;
-
-/// A page that has met intents is read again after these pauses. Beside steady writers some commit is nearly always under
-/// way in a large table, but it ends soon, and the first try has pushed all later ones above the snapshot.
-const INTENT_PAUSES: [Duration; 3] =
-    [Duration::from_millis(1), Duration::from_millis(4), Duration::from_millis(16)];
 
 /// The snapshot of a scan that is not in the read set.
 #[derive(Clone, Copy)]
@@ -29,8 +22,8 @@ impl Transaction {
         self.view.snapshot.filter(|_| is_plain).map(UnrecordedRead)
     }
 
-    /// The first page of a span, in key order. It pushes no other transaction and does not move the snapshot (RA3).
-    /// `None` after an intent that stays, an uncertain version or any error.
+    /// The first page of a span, in key order. It waits for no other transaction and does not move the snapshot (RA3).
+    /// `None` after an intent, an uncertain version or any error.
     pub fn scan_unrecorded<'a>(
         &'a mut self,
         unrecorded: UnrecordedRead,
@@ -48,14 +41,7 @@ impl Transaction {
             let program = options.program.clone();
             let request =
                 ScanRequest { span: span.clone(), reverse: false, row_limit, byte_limit, program, read };
-            let mut answer = self.coordinator.send(Request::Scan(request.clone())).await;
-            for pause in INTENT_PAUSES {
-                if !matches!(answer, Err(KvError::Intents(_))) {
-                    break;
-                }
-                tokio::time::sleep(pause).await;
-                answer = self.coordinator.send(Request::Scan(request.clone())).await;
-            }
+            let answer = self.coordinator.send(Request::Scan(request)).await;
             // The scan may have ignored versions that are uncertain now.
             if self.follow_clock_step() {
                 return None;
