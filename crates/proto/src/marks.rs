@@ -46,6 +46,8 @@ pub struct Marks {
     /// By the first keys of their ranges.
     entries: Mutex<BTreeMap<Key, Entry>>,
     has_lagged: AtomicBool,
+    /// [`ReadOptions::begun`] for the ranges that this node leads. These need no mark, but gain from its limit.
+    begun: Option<Reading>,
 }
 
 #[derive(Debug)]
@@ -74,6 +76,11 @@ impl Entry {
 }
 
 impl Marks {
+    /// For a query that may ignore the versions which this node has written after the reading.
+    pub fn new(begun: Option<Reading>) -> Marks {
+        Marks { begun, ..Marks::default() }
+    }
+
     /// The mark that serves this read in all keys of a range.
     pub fn get(&self, range: &RangeDescriptor, read: &ReadOptions) -> Option<Mark> {
         let entries = self.entries();
@@ -175,6 +182,11 @@ impl ReadOptions {
     /// [`ReadOptions::marks`], unless the read locks, queues, or looks for all newer versions.
     pub fn usable_marks(&self) -> Option<&Marks> {
         self.marks.as_deref().filter(|_| self.is_passive() && self.uncertainty_limit != Timestamp::MAX)
+    }
+
+    /// The reading by which a leaseholder may shorten the uncertainty interval of this read.
+    pub fn reading(&self) -> Option<Reading> {
+        self.begun.or_else(|| self.usable_marks()?.begun)
     }
 }
 

@@ -17,7 +17,8 @@
 //! - intents that were committed above their own timestamp, by a decision elsewhere ([`ObservedTs::moved`]). That
 //!   matters only if the intent lies at or below the reading: a commit is acknowledged after its intents are written.
 //!
-//! Used only for statements at READ COMMITTED, for transactions that would fail otherwise, and for key scans.
+//! Used only for statements at READ COMMITTED, for transactions that would fail otherwise, for key scans, and
+//! for a long query that begins its transaction.
 //! All others move their snapshot, and see the newer version.
 
 use std::collections::VecDeque;

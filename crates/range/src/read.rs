@@ -49,7 +49,7 @@ impl Core {
     /// Ends the uncertainty interval below versions that are known to be newer than the reader. Call it after the
     /// snapshot is taken.
     pub(crate) fn narrow(&self, at: &mut ReadAt, read: &ReadOptions) {
-        if let Some(limit) = read.begun.and_then(|begun| self.observed_ts.newer_above(&begun)) {
+        if let Some(limit) = read.reading().and_then(|begun| self.observed_ts.newer_above(&begun)) {
             at.uncertainty_limit = at.uncertainty_limit.min(limit.max(at.read_ts));
         }
     }

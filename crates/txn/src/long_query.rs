@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base::Span;
-use proto::{BoxFuture, Marks, ReadOptions, ReaderKind};
+use proto::{BoxFuture, Marks, ReadOptions, ReaderKind, Reading};
 
 use crate::transaction::Transaction;
 use crate::view::Snapshot;
@@ -65,8 +65,17 @@ impl Transaction {
         let mut read = self.read_options(snapshot);
         // Each check has a snapshot of its own, and would need a mark of its own.
         if self.query.long_from.is_some_and(|rows| self.rows_read >= rows) && !self.is_checking() {
-            read.marks = Some(self.query.marks.get_or_insert_default().clone());
+            let begun = self.reading_for_query(snapshot);
+            read.marks = Some(self.query.marks.get_or_insert_with(|| Arc::new(Marks::new(begun))).clone());
         }
         read
+    }
+
+    /// A long query beside writers can seldom move its snapshot, and would begin again until its uncertainty interval is
+    /// over. So it rather ignores later versions. Not after other statements: these may have a use for a newer snapshot.
+    fn reading_for_query(&self, snapshot: Snapshot) -> Option<Reading> {
+        let is_first = self.query.rows_before == 0 && !self.has_writes();
+        (is_first && self.rules().moves_snapshot() && self.can_move())
+            .then(|| Reading { clock: self.coordinator.clock.id(), ts: snapshot.read_ts })
     }
 }

@@ -276,6 +276,25 @@ async fn an_uncertain_version_is_left_to_the_ordinary_read() {
     }
 }
 
+/// A report beside a writer used to begin again for as long as newer versions were uncertain.
+#[tokio::test(start_paused = true)]
+async fn a_long_query_that_begins_its_transaction_ignores_later_writes_of_its_node() {
+    for is_first in [true, false] {
+        let world = World::new(Duration::from_millis(250)).await;
+        world.clock.advance(Duration::from_secs(1));
+        let mut txn = world.begin();
+        if !is_first {
+            get(&mut txn, "a").await;
+            txn.begin_statement().unwrap();
+        }
+        txn.run_query(u64::MAX);
+        assert_eq!(get(&mut txn, "a").await, "old");
+        world.write(&["a", "b"], "new").await;
+        let read = txn.get(&[key("b")], None).await.ok();
+        assert_eq!(read, is_first.then(|| vec![Some(Bytes::from("old"))]));
+    }
+}
+
 /// RA1.
 #[tokio::test(start_paused = true)]
 async fn known_values_are_read_again_if_the_others_move_the_snapshot() {
