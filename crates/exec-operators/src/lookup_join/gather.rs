@@ -22,6 +22,8 @@ use crate::{BATCH_BYTES, Cx, batch_bytes};
 const KEY_BYTES: usize = 48;
 /// A join with a smaller table gathers only after it has seen many rows, whatever the estimates are.
 const LARGE_TABLE_ROWS: f32 = 10_000.0;
+/// Gathering costs little, and lookups often cost more than estimated.
+const ESTIMATE_MARGIN: f64 = 2.0;
 
 base::threshold! {
     /// A lookup join whose lookups cost this much considers a scan. The default is some thousand lookups, and the
@@ -37,7 +39,8 @@ pub(super) fn is_worthwhile(sizes: &LookupSizes, rows: f64) -> bool {
 
 /// Whether the estimates say so before the first row.
 pub(super) fn is_expected(sizes: &LookupSizes, left: &Plan) -> bool {
-    (LARGE_TABLE_ROWS..LookupSizes::UNKNOWN).contains(&sizes.table_rows) && is_worthwhile(sizes, left.rows)
+    (LARGE_TABLE_ROWS..LookupSizes::UNKNOWN).contains(&sizes.table_rows)
+        && is_worthwhile(sizes, left.rows * ESTIMATE_MARGIN)
 }
 
 /// The most memory of the left rows of a round with their estimated matches, and of the real matches.
