@@ -81,6 +81,8 @@ BY_ROW = {
         FROM {OUTER}""",
     "outer values": f"SELECT id, (SELECT count(DISTINCT b.kind) + a.amount + count(coalesce(b.amount, a.id)) {BEFORE}) FROM {OUTER}",
     "condition": f"SELECT id FROM {OUTER} WHERE amount >= (SELECT coalesce(avg(amount), 0) {BEFORE})",
+    "groups": f"SELECT id, n FROM {OUTER}, LATERAL (SELECT count(*) n {BEFORE} GROUP BY b.who HAVING sum(amount) > 9000) e",
+    "groups, left": f"SELECT id, n, one FROM {OUTER} LEFT JOIN LATERAL (SELECT count(*) n, 1 one {BEFORE} GROUP BY b.who) e ON true",
     "lateral": f"SELECT id, n, total FROM {OUTER}, LATERAL (SELECT count(*) n, sum(amount) total {BEFORE}) e WHERE n < 3",
 }
 

@@ -8,6 +8,7 @@
 //! ```
 //! Unlike a [join with groups](super::subquery), it allows any conditions beside an equation, and aggregates only the rows
 //! that an outer row selects. So it also suits few of many keys: their lookups are batched, and may become a key scan.
+//! A LATERAL subquery may have a GROUP BY, as the [rescans](super::rescan) of a join with groups do.
 
 use datum::{Result, Type};
 use sql_eval::Expr;
@@ -16,7 +17,7 @@ use sql_eval::join::equation_keys;
 
 use super::decisions::Topic;
 use super::failures::{aggregate_can_fail, can_fail, tree_can_fail};
-use super::lateral::{aggregate_of, is_true};
+use super::lateral::is_true;
 use super::lower::{ColumnSet, Lowering, Subplan, with_exprs};
 use super::lower_join::conjunction;
 use super::rescan::{LARGE_TABLE_ROWS, RUN_MAX, stored_rows};
@@ -48,8 +49,11 @@ struct Subquery<'r> {
     /// Those of `on` that are equations between the two sides, and their sides in `source`.
     equations: Vec<Expr>,
     keys: Vec<Expr>,
+    /// An outer row without a match has no result only in an inner join.
+    kind: JoinKind,
+    group: &'r [(ColId, Expr)],
     aggs: &'r [(ColId, AggregateCall)],
-    having: &'r [Expr],
+    having: Vec<Expr>,
     results: Vec<(ColId, Expr)>,
 }
 
@@ -77,7 +81,9 @@ impl Lowering<'_, '_> {
             if !is_forced && !is_large() {
                 return Ok(None);
             }
-            let Some(subquery) = Subquery::of(inner, kind, &Columns::of(input)) else { return Ok(None) };
+            let Some(subquery) = Subquery::of(own.planner, inner, kind, &Columns::of(input)) else {
+                return Ok(None);
+            };
             if !is_forced {
                 let each = own.run_cost((input, inner, kind), needed)?;
                 if !subquery.pays(own.planner, input, each) {
@@ -93,20 +99,40 @@ impl Lowering<'_, '_> {
     }
 }
 
+/// The aggregate of a subquery, below its select list and the conditions on its groups.
+fn aggregate_of(inner: &Rel) -> Option<&Rel> {
+    let mut below: &Rel = if let Rel::Project { input, .. } = inner { input } else { inner };
+    while let Rel::Filter { input, .. } = below {
+        below = input;
+    }
+    matches!(below, Rel::Aggregate { .. }).then_some(below)
+}
+
 impl<'r> Subquery<'r> {
-    fn of(inner: &'r Rel, kind: &ApplyUse, outer: &Columns) -> Option<Subquery<'r>> {
-        let (aggregate, having, exprs) = aggregate_of(inner)?;
-        let Rel::Aggregate { input, aggs, grouping, .. } = aggregate else { return None };
-        // A left join would keep the outer row whose results fail a condition.
-        let results = match (kind, exprs) {
-            (ApplyUse::Scalar(out), [(_, value)]) if having.is_empty() => vec![(*out, value.clone())],
-            (ApplyUse::Lateral { outer: is_left, on }, _)
-                if is_true(on.as_ref()) && (!*is_left || having.is_empty()) =>
-            {
-                exprs.to_vec()
+    fn of(planner: &Planner<'_>, inner: &'r Rel, kind: &ApplyUse, outer: &Columns) -> Option<Subquery<'r>> {
+        let Rel::Aggregate { input, group, sets, aggs, grouping } = aggregate_of(inner)? else { return None };
+        let (mut below, mut results): (&Rel, Vec<(ColId, Expr)>) = match inner {
+            Rel::Project { input, exprs } => (input, exprs.clone()),
+            other => (other, other.cols().into_iter().map(|id| (id, planner.col(id))).collect()),
+        };
+        let mut having = Vec::new();
+        while let Rel::Filter { input, conds } = below {
+            having.splice(..0, conds.iter().cloned());
+            below = input;
+        }
+        let keeps_all = match (kind, &mut results[..]) {
+            (ApplyUse::Scalar(out), [(id, _)]) if group.is_empty() => {
+                *id = *out;
+                true
             }
+            (ApplyUse::Lateral { outer: is_left, on }, _) if is_true(on.as_ref()) => *is_left,
             _ => return None,
         };
+        let has_one_set = sets.len() <= 1 && sets.iter().all(|set| set.len() == group.len());
+        // An outer row whose groups all fail a condition would be lost.
+        if (keeps_all && !having.is_empty()) || !has_one_set || group.iter().any(|(_, key)| can_fail(key)) {
+            return None;
+        }
         // The join may change the order of the rows, and it computes all groups before a LIMIT can end the query.
         let fits = |(_, call): &(ColId, AggregateCall)| {
             call.function.partial && call.order_by.is_empty() && !aggregate_can_fail(call)
@@ -136,6 +162,8 @@ impl<'r> Subquery<'r> {
             on,
             equations,
             keys,
+            kind: if keeps_all || group.is_empty() { JoinKind::Left } else { JoinKind::Inner },
+            group,
             aggs,
             having,
             results,
@@ -174,10 +202,22 @@ impl<'r> Subquery<'r> {
             order: Vec::new(),
             calls: vec![(number, call)],
         };
-        let has_match = self.keys.first().map(|key| Expr::Not(Box::new(Expr::is_null_value(key.clone()))));
-        let mut aggs = self.aggs.to_vec();
-        for (_, call) in &mut aggs {
-            call.filter = conjunction(has_match.iter().cloned().chain(call.filter.take()).collect());
+        let (mut aggs, mut own_group, mut results) = (self.aggs.to_vec(), self.group.to_vec(), self.results);
+        if let (JoinKind::Left, Some(key)) = (self.kind, self.keys.first()) {
+            let has_match = Expr::Not(Box::new(Expr::is_null_value(key.clone())));
+            for (_, call) in &mut aggs {
+                call.filter =
+                    conjunction([has_match.clone()].into_iter().chain(call.filter.take()).collect());
+            }
+            // With GROUP BY, an outer row without a match has no group, and so gets NULLs.
+            if !own_group.is_empty() {
+                let is_group = planner.new_col("is_group", Type::Bool);
+                own_group.push((is_group, has_match));
+                for (_, value) in &mut results {
+                    let whens = vec![(planner.col(is_group), value.clone())];
+                    *value = Expr::Case { whens, otherwise: None, ty: value.ty() };
+                }
+            }
         }
         let passed = |wanted: &ColumnSet| -> Vec<(ColId, Expr)> {
             input
@@ -188,23 +228,21 @@ impl<'r> Subquery<'r> {
                 .collect()
         };
         let mut group = vec![(number, planner.col(number))];
-        group.extend(passed(&with_exprs(
-            needed,
-            self.results.iter().map(|(_, expr)| expr).chain(self.having),
-        )));
+        group.extend(passed(&with_exprs(needed, results.iter().map(|(_, expr)| expr).chain(&self.having))));
+        group.extend(own_group);
         let mut exprs = passed(needed);
-        exprs.extend(self.results);
+        exprs.extend(results);
 
         let pairs = Rel::Join {
             left: Box::new(numbered),
             right: Box::new(self.source),
-            kind: JoinKind::Left,
+            kind: self.kind,
             on: self.on,
         };
         let sets = vec![(0..group.len()).collect()];
         let groups = Rel::Aggregate { input: Box::new(pairs), group, sets, aggs, grouping: Vec::new() };
         let keys = vec![SortKey { expr: planner.col(number), desc: false, nulls_first: false }];
         let sorted = Rel::Sort { input: Box::new(groups), keys };
-        Rel::Project { input: Box::new(filtered(sorted, self.having.to_vec())), exprs }
+        Rel::Project { input: Box::new(filtered(sorted, self.having)), exprs }
     }
 }
