@@ -18,10 +18,19 @@ const OUTAGE_SHARE: u64 = 4;
 const OUTAGE_MAX: Duration = Duration::from_secs(1_800);
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(8);
+/// The next jobs of a schedule wait for a routine one, so its pause would add to each outage.
+const ROUTINE_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 impl Claim {
     fn is_held_by(&self, holder: Holder) -> bool {
         self.holder == Some(holder) || planted::on(Bug::JobIgnoresClaim)
+    }
+
+    /// A takeover counts as a failure of the earlier attempt.
+    pub(crate) fn take(&mut self, holder: Holder) {
+        if self.holder.replace(holder).is_some() {
+            self.failures = self.failures.saturating_add(1);
+        }
     }
 
     /// The task has made progress.
@@ -34,6 +43,7 @@ impl Claim {
         &mut self,
         error: &'a Error,
         created: Timestamp,
+        is_routine: bool,
         now: Timestamp,
     ) -> Option<&'a datum::Error> {
         let (count, since) = self.external_failures.unwrap_or((0, now));
@@ -52,7 +62,8 @@ impl Claim {
             }
         };
         self.holder = None;
-        self.not_before = now.add(Backoff { first: PAUSE_MIN, max: PAUSE_MAX }.pause(self.failures));
+        let max = if is_routine { ROUTINE_PAUSE_MAX } else { PAUSE_MAX };
+        self.not_before = now.add(Backoff { first: PAUSE_MIN, max }.pause(self.failures));
         self.failures = self.failures.saturating_add(1);
         self.last_error = cause.map(|cause| cause.fields().message.clone());
         None

@@ -27,6 +27,7 @@ pub struct PieceRun {
     piece: (JobId, u32),
     /// When its job was created.
     created: Timestamp,
+    is_routine: bool,
     stage: u8,
     details: Bytes,
     job_checkpoint: Option<Bytes>,
@@ -60,7 +61,7 @@ impl PieceRun {
                     txn.put(keys::piece(id, number), encode(&piece))?;
                     return Ok(None);
                 }
-                piece.claim.holder = Some(holder);
+                piece.claim.take(holder);
                 txn.put(keys::piece(id, number), encode(&piece))?;
                 let wanted = [
                     keys::checkpoint(id),
@@ -75,6 +76,7 @@ impl PieceRun {
                     holder,
                     piece: (id, number),
                     created: job.created,
+                    is_routine: job.is_routine,
                     stage: job.stage.map_or(0, |stage| stage.number),
                     job_checkpoint: next(),
                     details: next().unwrap_or_default(),
@@ -218,7 +220,8 @@ impl PieceRun {
                 (piece.state, piece.claim) = (PieceState::Done, Claim::default());
             }
             Err(error) => {
-                if let Some(cause) = piece.claim.release(error, self.created, self.jobs.now().await?) {
+                let now = self.jobs.now().await?;
+                if let Some(cause) = piece.claim.release(error, self.created, self.is_routine, now) {
                     piece.state = PieceState::Failed(cause.into());
                 }
             }

@@ -58,7 +58,7 @@ pub(crate) struct Claim {
     pub holder: Option<Holder>,
     /// The task is not claimed again before this time.
     pub not_before: Timestamp,
-    /// The attempts since its last progress that have stopped with an error.
+    /// The attempts since its last progress that have stopped with an error, or were taken over.
     pub failures: u32,
     /// How many of them had [`crate::Error::External`], and the time of the first.
     pub external_failures: Option<(u32, Timestamp)>,

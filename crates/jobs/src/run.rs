@@ -69,7 +69,7 @@ impl Run {
                 else {
                     return Ok(None);
                 };
-                job.claim.holder = Some(holder);
+                job.claim.take(holder);
                 txn.put(keys::job(id), encode(&job))?;
                 let mut values = txn.get(&[keys::details(id), keys::checkpoint(id)], None).await?.into_iter();
                 let (details, checkpoint) =

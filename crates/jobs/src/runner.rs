@@ -31,6 +31,8 @@ base::threshold! {
     ALL_PIECES_AT_ONCE: usize = 4, Count "jobs.max_pieces_per_node", settable 1..=16;
     /// Whether schedules start their backups and row TTL jobs when they are due.
     FIRES_SCHEDULES: bool = true, Switch "jobs.scheduler.enabled", settable false..=true;
+    /// Whether a routine job is taken over as soon as its node has no connection.
+    TAKES_OVER_AT_ONCE: bool = true, Switch "jobs.quick_takeover", pinned false..=true;
 }
 
 /// Each piece has buffers of its own, so more cores do not give more pieces than this.
@@ -226,14 +228,20 @@ impl Runner {
         }
     }
 
-    fn is_free(&self, id: TaskId, claim: &Claim, now: Timestamp) -> bool {
+    fn is_free(&self, job: &Job, id: TaskId, claim: &Claim, now: Timestamp) -> bool {
         if self.tasks.lock().contains_key(&id) {
             return false;
         }
         match claim.holder {
             None => claim.not_before <= now,
             Some(holder) => {
-                holder.node == self.jobs.coordinator.node() || self.unchanged_for(id) > SILENT_MAX
+                // A routine job has little to lose, and the next ones wait for it. But only once without progress: two
+                // nodes that merely cannot reach each other would take it from each other for ever.
+                let is_urgent = job.is_routine && claim.failures == 0 && TAKES_OVER_AT_ONCE.get();
+                let is_gone = self.jobs.peers.get().is_some_and(|peers| !peers.is_live(holder.node));
+                holder.node == self.jobs.coordinator.node()
+                    || (is_urgent && is_gone)
+                    || self.unchanged_for(id) > SILENT_MAX
             }
         }
     }
@@ -246,7 +254,7 @@ impl Runner {
     async fn claim(&self, job: &Job, live: &LiveRecords, now: Timestamp) -> txn::Result<()> {
         let Some(worker) = self.kinds.worker(&job.kind) else { return Ok(()) };
         let id = TaskId { job: job.id, piece: None };
-        if self.is_free(id, &job.claim, now) {
+        if self.is_free(job, id, &job.claim, now) {
             let holder = self.new_holder();
             if let Some(run) = Run::claim(&self.jobs, job.id, &job.claim, holder).await? {
                 let (worker, kinds) = (worker.clone(), self.kinds.clone());
@@ -270,7 +278,7 @@ impl Runner {
             }
             let id = TaskId { job: job.id, piece: Some(piece.number) };
             let is_left_to_other = piece.near.is_some_and(|near| near != me && !is_busy(near));
-            if !self.is_free(id, &piece.claim, now) || is_left_to_other && self.unchanged_for(id) < NEAR_WAIT
+            if !self.is_free(job, id, &piece.claim, now) || is_left_to_other && self.unchanged_for(id) < NEAR_WAIT
             {
                 continue;
             }

@@ -114,19 +114,22 @@ pub fn job_of(pieces: u8) -> NewJob {
 }
 
 #[derive(Default)]
-struct AllNodes(Mutex<Vec<Arc<Jobs>>>);
+struct AllNodes {
+    jobs: Mutex<Vec<Arc<Jobs>>>,
+    disconnected: Mutex<Vec<NodeId>>,
+}
 
 impl jobs::Peers for AllNodes {
     fn is_alone(&self) -> bool {
         false
     }
 
-    fn is_live(&self, _: NodeId) -> bool {
-        true
+    fn is_live(&self, node: NodeId) -> bool {
+        !self.disconnected.lock().contains(&node)
     }
 
     fn wake(&self) -> BoxFuture<'_, ()> {
-        self.0.lock().iter().for_each(|node| node.wake());
+        self.jobs.lock().iter().for_each(|node| node.wake());
         Box::pin(async {})
     }
 }
@@ -149,6 +152,7 @@ pub struct Cluster {
     pub script: Arc<Script>,
     coordinator: Arc<Coordinator>,
     runners: Vec<Option<AbortOnDropHandle<()>>>,
+    all: Arc<AllNodes>,
 }
 
 impl Cluster {
@@ -195,7 +199,7 @@ impl Cluster {
             .unwrap();
             let jobs = Jobs::new(coordinator.clone(), env, &registry);
             jobs.set_peers(all.clone());
-            all.0.lock().push(jobs.clone());
+            all.jobs.lock().push(jobs.clone());
             (jobs, coordinator)
         };
         let start = |id| {
@@ -206,11 +210,16 @@ impl Cluster {
         };
         let runners = (1..=3).map(start).collect();
         let (gateway, coordinator) = node(4);
-        Cluster { gateway, script, coordinator, runners }
+        Cluster { gateway, script, coordinator, runners, all }
     }
 
     pub fn kill(&mut self, node: NodeId) {
         self.runners[node.0 as usize - 1] = None;
+    }
+
+    /// The others have no connection to this node. It still reaches the records, unless it is killed.
+    pub fn disconnect(&self, node: NodeId) {
+        self.all.disconnected.lock().push(node);
     }
 
     pub fn now(&self) -> Timestamp {

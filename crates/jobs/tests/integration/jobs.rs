@@ -46,6 +46,47 @@ async fn other_nodes_take_over_the_job_and_the_pieces_of_a_dead_node() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_a_routine_job_is_taken_over_as_soon_as_its_node_is_gone() {
+    for (is_routine, state) in [(true, State::Succeeded), (false, State::Running)] {
+        let mut cluster = Cluster::new(0);
+        let id = cluster.gateway.submit(NewJob { is_routine, ..job_of(3) }, "u".into()).await.unwrap();
+        sleep(2 * SECOND).await;
+        let dead = cluster.gateway.status(id).await.unwrap().node.unwrap();
+        cluster.kill(dead);
+        cluster.disconnect(dead);
+        sleep(SECOND / 10).await;
+        cluster.script.permits.add_permits(3);
+        sleep(2 * SECOND).await;
+        assert_eq!(cluster.gateway.status(id).await.unwrap().state, state);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_that_cannot_reach_each_other_take_a_routine_job_over_only_once() {
+    let cluster = Cluster::new(0);
+    let id = cluster.gateway.submit(NewJob { is_routine: true, ..job_of(1) }, "u".into()).await.unwrap();
+    sleep(2 * SECOND).await;
+    (1..=3).for_each(|node| cluster.disconnect(base::NodeId(node)));
+    sleep(60 * SECOND).await;
+    assert_eq!(cluster.script.begun.lock().len(), 2);
+    cluster.script.permits.add_permits(1);
+    assert_eq!(cluster.gateway.wait(id).await.unwrap().state, State::Succeeded);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_routine_job_goes_on_soon_after_a_long_outage() {
+    let cluster = Cluster::new(1_000);
+    let outage = Error::Interrupted(datum::Error::new("57P03", "the node of the folder is down"));
+    *cluster.script.errors.lock() = vec![outage; 1_000];
+    let id = cluster.gateway.submit(NewJob { is_routine: true, ..job_of(1) }, "u".into()).await.unwrap();
+    // With pauses of up to 8 s, the next attempt would begin after almost 24 s.
+    sleep(17 * SECOND).await;
+    cluster.script.errors.lock().clear();
+    sleep(3 * SECOND).await;
+    assert_eq!(cluster.gateway.status(id).await.unwrap().state, State::Succeeded);
+}
+
+#[tokio::test(start_paused = true)]
 async fn nodes_whose_reads_are_always_slow_take_over_too() {
     let mut cluster = Cluster::far(0, 3 * SECOND);
     let id = cluster.gateway.submit(job_of(1), "u".into()).await.unwrap();
