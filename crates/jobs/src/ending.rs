@@ -61,7 +61,8 @@ impl Run {
         reads: &ScheduleReads,
     ) -> txn::Result<Job> {
         let (mut job, now) = (held_job(txn, self.job.id, self.holder).await?, self.jobs.now().await?);
-        let failure = result.as_ref().err().map(|error| job.claim.release(error, job.created, job.is_routine, now));
+        let failure =
+            result.as_ref().err().map(|error| job.claim.release(error, job.created, job.is_routine, now));
         job.phase = match (job.phase.clone(), failure) {
             // It is tried again.
             (phase, Some(None)) => phase,

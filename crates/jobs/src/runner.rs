@@ -278,7 +278,8 @@ impl Runner {
             }
             let id = TaskId { job: job.id, piece: Some(piece.number) };
             let is_left_to_other = piece.near.is_some_and(|near| near != me && !is_busy(near));
-            if !self.is_free(job, id, &piece.claim, now) || is_left_to_other && self.unchanged_for(id) < NEAR_WAIT
+            if !self.is_free(job, id, &piece.claim, now)
+                || is_left_to_other && self.unchanged_for(id) < NEAR_WAIT
             {
                 continue;
             }

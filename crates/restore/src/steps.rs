@@ -153,6 +153,10 @@ async fn prepare_once(
     let id = plan.reservation();
     tx.put_descriptor(id, Descriptor::Reservation(Arc::new(Reservation { id, zones })))?;
     let mut databases: Vec<_> = trial.tables().map(|table| table.database).collect();
+    databases.extend(
+        trial.restored.iter().filter(|(_, it)| matches!(it, Descriptor::Database(_))).map(|(id, _)| *id),
+    );
+    databases.sort();
     databases.dedup();
     let storage = Unpublished { databases, tables: Vec::new(), indexes: plan.new_indexes() };
     tx.announce_unpublished(node, id.0, &storage)?;
