@@ -134,8 +134,8 @@ impl TopRows {
         self.candidate.clear();
         self.candidate.extend(values.by_ref().take(self.top.keys.len()));
         if self.admits_candidate() {
-            let keyed = self.candidate.drain(..).chain(values).collect();
-            self.keep(keyed);
+            self.candidate.extend(values);
+            self.keep_candidate();
         }
     }
 
@@ -161,19 +161,28 @@ impl TopRows {
 
     /// Adds the row that was just admitted.
     pub(super) fn add(&mut self, columns: &[Expr], row: &[Datum]) -> Result<()> {
-        let mut keyed = Vec::with_capacity(self.candidate.len() + columns.len());
-        keyed.append(&mut self.candidate);
         for column in columns {
-            keyed.push(column.eval(row, &EvalContext::none())?);
+            self.candidate.push(column.eval(row, &EvalContext::none())?);
         }
-        self.keep(keyed);
+        self.keep_candidate();
         Ok(())
     }
 
-    fn keep(&mut self, keyed: Vec<Datum>) {
-        self.bytes += bytes_of(&keyed);
+    /// The candidate has got its output too.
+    fn keep_candidate(&mut self) {
+        self.bytes += bytes_of(&self.candidate);
         let partition = &mut self.partitions[self.current];
-        partition.rows.push(keyed);
+        // In a search for the latest rows, nearly each row beats the one before. It takes its place without an allocation.
+        if self.top.limit == 1 && self.top.ranking.rank == Rank::RowNumber {
+            if let Some(best) = partition.rows.first_mut() {
+                self.bytes -= bytes_of(best);
+                std::mem::swap(best, &mut self.candidate);
+                return;
+            }
+            (partition.kept, partition.is_full) = (1, true);
+        }
+        let next = Vec::with_capacity(self.candidate.len());
+        partition.rows.push(std::mem::replace(&mut self.candidate, next));
         if partition.rows.len() as u64 / 2 >= self.top.limit.max(partition.kept as u64) {
             self.bytes -= partition.trim(&self.top);
         }

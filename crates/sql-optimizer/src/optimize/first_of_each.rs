@@ -26,7 +26,7 @@ use crate::logical::{ApplyUse, ColId, Rel, varies, volatile};
 use crate::plan::{Frame, JoinKind, PlanKind, SortKey, WindowCall, WindowFunctionKind, pays_to_rank};
 
 /// A leaseholder compares a row with the first ones of its key.
-const RANK: f64 = 0.6;
+const RANK: f64 = 0.3;
 
 /// A subquery for all outer rows at once.
 struct FirstOfEach {
