@@ -22,6 +22,8 @@ use crate::plan::{JoinKind, SortKey};
 const ROWS_MIN: f64 = 4000.0;
 const PAIRS_MIN: f64 = 50_000.0;
 const GROUP_ROWS_MIN: f64 = 8.0;
+/// With at most so many pairs for each row, the other side may be the one in memory.
+const ROW_PAIRS_MAX: f64 = 2.0;
 /// A row is sorted, or searches for its band.
 const SEARCH: f64 = 1.5;
 
@@ -31,6 +33,8 @@ pub(super) struct BandJoin {
     /// That side is the left one.
     pub(super) is_turned: bool,
     pub(super) cost: f64,
+    /// A join that tests all pairs with equal keys would spend more on them than on reading its rows.
+    pub(super) has_many_pairs: bool,
 }
 
 impl Lowering<'_, '_> {
@@ -57,7 +61,8 @@ impl Lowering<'_, '_> {
             let joining = planner.hash_join(Input { is_scan: false, ..outer }, inner, rows).cost;
             let cost = joining + (outer.rows + inner.rows) * SEARCH;
             let pays = group >= GROUP_ROWS_MIN && outer.rows * group >= PAIRS_MIN;
-            pays.then_some(BandJoin { is_turned: at == 0, cost })
+            let has_many_pairs = outer.rows * group > ROW_PAIRS_MAX * (outer.rows + inner.rows);
+            pays.then_some(BandJoin { is_turned: at == 0, cost, has_many_pairs })
         };
         keeping(1).or_else(|| if kind == JoinKind::Inner { keeping(0) } else { None })
     }

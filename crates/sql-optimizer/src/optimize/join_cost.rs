@@ -222,8 +222,9 @@ impl Planner<'_> {
         let turned = self.may_turn(kind, is_hashed).then(|| match kind {
             JoinKind::Inner => join(right, left, false),
             _ => {
-                let turned = join(right, left, true);
-                Input { cost: turned.cost + TURN, ..turned }
+                // It may probe in a scan, but no further join can follow there.
+                let turned = join(right, left, false);
+                Input { cost: turned.cost + TURN, is_scan: false, ..turned }
             }
         });
         // Rounding must not decide between equal inputs.

@@ -95,7 +95,7 @@ impl Lowering<'_, '_> {
             let keys: Vec<[&Expr; 2]> = pairs.iter().map(|pair| [&pair.left, &pair.right]).collect();
             band = self.band_join(both, kind, (&keys, &residual), rows);
         }
-        if let Some(band) = band {
+        if let Some(band) = band.filter(|band| band.has_many_pairs) {
             (pairing.output.cost, pairing.is_turned) = (band.cost, band.is_turned);
         }
         let by_lookups = if pinned.is_some() { None } else { self.cheapest_lookups(&sides, kind, on, rows) };
