@@ -20,3 +20,5 @@ SELECT id, CASE WHEN k > 1 THEN b END FROM (SELECT id, k, (SELECT 6 / (k - 1)) A
 SELECT sum(b) FILTER (WHERE k > 1) FROM (SELECT id, k, (SELECT 6 / (k - 1)) AS b FROM o) s WHERE id < 4;
 SELECT id FROM (SELECT id, k, (SELECT 6 / (k - 1)) AS b FROM o) s WHERE k = 1 OR b > 6 ORDER BY id;
 SELECT id, CASE WHEN id > 1 THEN b END FROM (SELECT id, (SELECT 6 / (k - 1)) AS b FROM o) s;
+SELECT id, CASE WHEN k > 1 THEN b END FROM (SELECT id, k, 6 / (k - 1) AS b FROM o WHERE id > 1) s ORDER BY id;
+SELECT sum(n) FILTER (WHERE k < 9) FROM (SELECT k, v::int AS n FROM i) s;

@@ -4,12 +4,13 @@
 //!   SELECT CASE WHEN a > 0 THEN b END FROM (SELECT a, (SELECT 1 / a) AS b FROM t) s
 //!     ──►  SELECT CASE WHEN a > 0 THEN (SELECT 1 / a) END FROM t
 //! ```
-//! Then they get [conditions](super::subquery_conditions), and fail only where PostgreSQL's do.
+//! Then they get [conditions](super::subquery_conditions), and fail only where PostgreSQL's do. The same holds
+//! for a column such as `1 / a`.
 
 use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
-use super::failures::subquery_can_fail;
+use super::failures::{can_fail, subquery_can_fail};
 use super::filtered;
 use super::pull_up::read_through;
 use crate::logical::{ColId, Rel, expr_cols, split_and, varies, volatile};
@@ -31,18 +32,30 @@ pub(super) fn pull_up(rel: &mut Rel) {
 fn flat_input(reader: &Rel) -> Option<(Rel, Vec<(ColId, Expr)>)> {
     let (Rel::Project { input: top, .. } | Rel::Aggregate { input: top, .. }) = reader else { return None };
     let mut subqueries: &Rel = top;
+    let mut lowest: Option<&Rel> = None;
     while let Rel::Project { input, .. } | Rel::Filter { input, .. } = subqueries {
+        if matches!(subqueries, Rel::Project { .. }) {
+            lowest = Some(subqueries);
+        }
         subqueries = input;
     }
-    if std::ptr::eq(subqueries, &**top) {
-        return None;
-    }
-    let results = failing_chain(subqueries)?;
+    let lowest = lowest?;
+    let (results, has_failing_subquery) = chain(subqueries)?;
     let below = std::iter::successors(Some(&**top), |node| node.inputs().pop());
     let nodes: Vec<&Rel> = below.take_while(|node| !std::ptr::eq(*node, subqueries)).collect();
-    let [above @ .., Rel::Project { .. }] = &nodes[..] else { return None };
+    // PostgreSQL computes the columns of other derived tables for all their rows.
+    let is_simple = !results.is_empty()
+        || matches!(
+            subqueries,
+            Rel::Scan { .. } | Rel::Join { .. } | Rel::Functions { .. } | Rel::CteScan { .. }
+        );
+    let is_select_list = nodes.last().is_some_and(|last| std::ptr::eq(*last, lowest));
+    let needs_guard = (has_failing_subquery && is_select_list)
+        || (is_simple && nodes.iter().any(|node| has_guarded_column(node)));
+    let mut above = nodes.iter().take_while(|node| !std::ptr::eq(**node, lowest));
     let is_fixed = |expr: &Expr| volatile(expr) || expr.calls_routine();
-    if !(has_branches(reader) || above.iter().any(|node| has_branches(node)))
+    if !needs_guard
+        || !(has_branches(reader) || above.any(|node| has_branches(node)))
         || nodes.iter().any(|node| node.exprs().into_iter().any(is_fixed))
     {
         return None;
@@ -63,21 +76,31 @@ fn flat_input(reader: &Rel) -> Option<(Rel, Vec<(ColId, Expr)>)> {
     Some((filtered(input, late), columns))
 }
 
-/// The results of the subqueries at the top of a tree. `None` unless one of them can fail, and none is volatile.
-fn failing_chain(mut rel: &Rel) -> Option<Vec<ColId>> {
+/// The results of the subqueries at the top of a tree. Also whether one of them can fail. `None` if one is volatile.
+fn chain(mut rel: &Rel) -> Option<(Vec<ColId>, bool)> {
     let mut results = Vec::new();
-    let mut can_fail = false;
+    let mut is_failing = false;
     while let Rel::Apply { input, inner, kind } = rel
         && let Some(result) = kind.result()
     {
         if varies(inner) || kind.exprs().into_iter().any(volatile) {
             return None;
         }
-        can_fail |= subquery_can_fail(inner, kind);
+        is_failing |= subquery_can_fail(inner, kind);
         results.push(result);
         rel = input;
     }
-    can_fail.then_some(results)
+    Some((results, is_failing))
+}
+
+/// Whether a projection divides, or casts a text. Queries guard these with CASE, and they are cheap to repeat.
+fn has_guarded_column(node: &Rel) -> bool {
+    let fails = |part: &Expr| match part {
+        Expr::Call { function, .. } => matches!(function.operator, Some("/" | "%")) && can_fail(part),
+        Expr::Cast { expr, to, .. } => expr.ty().is_textual() && !to.ty.is_textual(),
+        _ => false,
+    };
+    matches!(node, Rel::Project { exprs, .. } if exprs.iter().any(|(_, value)| value.any(&fails)))
 }
 
 /// Whether a node evaluates some parts of its expressions only for some rows.
