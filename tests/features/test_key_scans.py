@@ -158,6 +158,18 @@ def test_a_scan_that_meets_an_intent_gives_way_to_the_lookups(start, monkeypatch
         assert c.execute(SPARSE).fetchall() == [(before + 5,)]
 
 
+def test_a_join_learns_that_its_keys_have_more_rows_than_estimated(start, monkeypatch):
+    monkeypatch.setenv("HOLDFAST_TEST_THRESHOLDS", "*=default,sql.key_scan_lookups_cost=0")
+    monkeypatch.setenv("HOLDFAST_TEST_DISPOSABLE_NODE", "1")
+    with connect(start().url()) as c:
+        c.execute("CREATE TABLE pairs (id int PRIMARY KEY, a int, b int, v int)")
+        c.execute("CREATE INDEX ON pairs (a, b)")
+        c.execute("INSERT INTO pairs SELECT n, n / 20, n / 20, n FROM generate_series(0, 2999) n")
+        c.execute("ANALYZE pairs")
+        sql = "SELECT sum(v) FROM generate_series(1, 6) k JOIN pairs ON a = k AND b = k WHERE k + 0 = k AND k - 0 = k"
+        assert [scanned_keys(c, sql) for _ in range(4)] == [0, 6, 6, 6]
+
+
 @pytest.mark.debug_build
 def test_the_planted_bugs_are_found(start, monkeypatch):
     monkeypatch.setenv("HOLDFAST_TEST_PLANT", "KeyScanInTableOrder,KeyScanNotRead")
