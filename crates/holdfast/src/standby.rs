@@ -8,11 +8,12 @@
 //! can be stopped at any time, and run again from any machine. The clusters themselves ensure that at most one of them
 //! takes writes (SB5, SB6). The checks before the first step only spare the writers a pause that leads nowhere.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{Args, Subcommand};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::{Client, SimpleQueryMessage};
 
 use crate::options::WrongOption;
@@ -21,8 +22,10 @@ use crate::sql::connect::{Target, connect};
 /// The standby must reach the start of the command within this time.
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(100);
+/// A promotion that takes longer gets a warning.
+const WARN_AFTER: Duration = Duration::from_secs(10);
 
-const STATUS: &str = "SELECT state, cluster_id, source_cluster_id, cluster_version, delay > interval '0', demoted_at, \
+const STATUS: &str = "SELECT state, cluster_id, source_cluster_id, cluster_version, delay > interval '0', \
                       coalesce(difference, error) FROM pg_catalog.holdfast_standby";
 
 /// Commands for a primary and its standby.
@@ -84,20 +87,20 @@ impl Switch {
     async fn run(&self) -> Result<()> {
         let (old, new) = (self.old.status().await?, self.new.status().await?);
         let first = first_step(&old, &new)?;
-        let mut demoted_at = old.demoted_at.clone();
         if first == Step::Demote {
             self.check(&old, &new).await.context("nothing was changed")?;
-            let demoted = self.old.rows("ALTER CLUSTER DEMOTE").await.context("run the command again")?;
-            [_, _, demoted_at] = only(demoted)?;
-            base::outln!("OLD takes no writes since {demoted_at}");
+        }
+        if first == Step::Promote && old.state == "demoted" {
+            // The first attempt may have ended before it told the store.
+            self.old.run("ALTER CLUSTER DEMOTE").await.context("run the command again")?;
         }
         if first <= Step::Promote {
-            let promote = format!(
-                "ALTER CLUSTER PROMOTE INTO {} WITH demoted_at = {}",
-                self.into,
-                literal(&demoted_at)
-            );
-            self.new.run(&promote).await.context(
+            // Also at a demoted cluster, because an interrupted demotion has no moment yet.
+            let demoted = self.old.rows("ALTER CLUSTER DEMOTE").await;
+            let [_, _, demoted_at] =
+                only(demoted.context("perhaps OLD takes no writes: run the command again")?)?;
+            base::outln!("OLD takes no writes since {demoted_at}");
+            self.promote(&demoted_at).await.context(
                 "perhaps neither cluster takes writes: run the command again, or ALTER CLUSTER PROMOTE in OLD to undo it",
             )?;
             base::outln!("NEW has all commits, and takes writes");
@@ -138,8 +141,29 @@ impl Switch {
         let problem = self.new.status().await?.problem;
         ensure!(problem.is_empty(), "NEW reports: {problem}");
         let has_caught_up = !self.new.rows::<1>(&reached).await?.is_empty();
-        ensure!(has_caught_up, "NEW is more than {} s behind", CATCHES_UP_WITHIN.as_secs());
+        ensure!(
+            has_caught_up,
+            "NEW has not caught up within {} s: see its lag, and SHOW SCHEDULES in OLD",
+            CATCHES_UP_WITHIN.as_secs()
+        );
         Ok(())
+    }
+
+    /// It has no deadline, because the promotion would go on. But the operator must know that the writers wait.
+    async fn promote(&self, demoted_at: &str) -> Result<()> {
+        let statement =
+            format!("ALTER CLUSTER PROMOTE INTO {} WITH demoted_at = {}", self.into, literal(demoted_at));
+        // It would warn that the schedules of row TTL are paused, which the next step resumes.
+        self.new.run("SET client_min_messages = error").await?;
+        let mut promoting = pin!(self.new.run(&statement));
+        if let Ok(result) = timeout(WARN_AFTER, &mut promoting).await {
+            return result;
+        }
+        base::errln!(
+            "NEW still waits for the last backup of OLD, and neither cluster takes writes. ALTER CLUSTER PROMOTE in OLD \
+             undoes the switch. If OLD is lost, fail over with ALTER CLUSTER PROMOTE INTO in NEW."
+        );
+        promoting.await
     }
 
     /// A promotion pauses the schedules of row TTL, because no backup says which ones were paused. The old primary does.
@@ -182,7 +206,6 @@ struct Status {
     source: String,
     version: String,
     has_delay: bool,
-    demoted_at: String,
     problem: String,
 }
 
@@ -211,9 +234,8 @@ impl Site {
     }
 
     async fn status(&self) -> Result<Status> {
-        let [state, cluster, source, version, has_delay, demoted_at, problem] =
-            only(self.rows(STATUS).await?)?;
-        Ok(Status { state, cluster, source, version, has_delay: has_delay == "t", demoted_at, problem })
+        let [state, cluster, source, version, has_delay, problem] = only(self.rows(STATUS).await?)?;
+        Ok(Status { state, cluster, source, version, has_delay: has_delay == "t", problem })
     }
 
     async fn run(&self, statement: &str) -> Result<()> {
