@@ -98,8 +98,8 @@ impl Worker for CheckWorker {
 }
 
 impl Service {
-    /// Starts the check against a full backup that the position has reached, unless it was started before. Returns false
-    /// if an earlier check must end first.
+    /// Starts the check against a full backup that the position has reached, unless it or a later one was started
+    /// before. Returns false if an earlier check must end first.
     pub(super) async fn start_check(&self, full: &LayerName) -> Result<bool> {
         let jobs = &self.node().durable_jobs;
         let context = (self, full);
@@ -116,7 +116,8 @@ impl Service {
         let jobs = &self.node().durable_jobs;
         let last = Check::read(txn).await?;
         if let Some(last) = &last {
-            if last.full == *full {
+            // While a full backup is written, the increments still name the one before, which retention may have deleted.
+            if last.full.chain == full.chain && last.full.end >= full.end {
                 return Ok((true, false));
             }
             if jobs.status_in(txn, last.job, true).await?.is_some() {
@@ -227,4 +228,28 @@ fn table_of(span: &Span, catalog: &Snapshot) -> Option<String> {
     let has_keys = |it: &Descriptor| matches!(it, Descriptor::Table(table) if table.storage_id == storage);
     let (id, _) = catalog.descriptors().find(|(_, descriptor)| has_keys(descriptor))?;
     Some(name_of(id, catalog)?.1.join("."))
+}
+
+#[cfg(test)]
+mod tests {
+    use base::encoding::Hex;
+
+    use super::*;
+
+    #[test]
+    fn records_keep_their_bytes() {
+        let at = |wall| Timestamp::new(wall, 0);
+        let full = LayerName { chain: "c".into(), end: at(3), start: None, tag: 4 };
+        let finding = Finding { position: at(6), difference: Some("d".into()) };
+        let records = [
+            encode(&Details { full: full.clone(), read_ts: at(7) }),
+            encode(&finding.difference),
+            encode(&Check { full, job: JobId(5), finding: Some(finding) }),
+        ];
+        assert_eq!(
+            records.each_ref().map(|bytes| Hex(bytes).to_string()),
+            ["010163030000040700", "01010164", "0101630300000405010600010164"]
+        );
+        assert_eq!(keys::standby_check().as_bytes(), b"\x02aic");
+    }
 }

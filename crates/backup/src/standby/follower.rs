@@ -146,9 +146,10 @@ impl Follower<'_> {
         Ok(if is_due { load.layers.clone() } else { Vec::new() })
     }
 
-    /// After a layer was applied: starts the check against the last full backup before it.
+    /// After a layer was applied: starts the check against it if it is full, or else against the last full one that it names.
     pub async fn check_after(&mut self, applied: &Layer) -> Result<()> {
-        let full = applied.manifest.follows.iter().find(|layer| layer.is_full());
+        let manifest = &applied.manifest;
+        let full = std::iter::once(&manifest.name).chain(&manifest.follows).find(|layer| layer.is_full());
         if let Some(full) = full.filter(|full| self.checked.as_ref() != Some(*full))
             && self.following.goal.is_none()
             && self.service.start_check(full).await?
