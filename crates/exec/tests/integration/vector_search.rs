@@ -178,6 +178,21 @@ async fn a_search_reads_its_budget_and_no_more() {
 }
 
 #[tokio::test]
+async fn repeated_searches_read_cached_codes_and_follow_writes() {
+    let (_world, mut client) = start(2500).await;
+    let sql = "SELECT id FROM t ORDER BY v <-> $Q LIMIT 10";
+    let first = search(&mut client, "approximate", sql).await;
+    let mut runs = 0;
+    while !explain(&mut client, sql).await.contains("Cached Rows") {
+        runs += 1;
+        assert!(runs < 20, "no cell is cached");
+    }
+    assert_eq!(search(&mut client, "approximate", sql).await, first);
+    client.rows(&format!("UPDATE t SET v = {QUERY} WHERE id = 2500")).await;
+    assert_eq!(search(&mut client, "approximate", sql).await[0], [Some("2500".to_owned())]);
+}
+
+#[tokio::test]
 async fn vx5_no_answer_is_short() {
     let (_world, mut client) = start(300).await;
     client.rows("INSERT INTO t VALUES (1001, 1, NULL), (1002, 1, NULL); SET enable_seqscan = off").await;

@@ -117,6 +117,7 @@ impl ProgramRunner {
         self.for_output.needs_column(id)
             || self.for_filter.as_ref().is_some_and(|decoder| decoder.needs_column(id))
             || matches!(&self.sink.out, Out::Top(_, for_order) if for_order.needs_column(id))
+            || matches!(self.sink.out, Out::Estimates(_))
     }
 
     /// Whether [`ProgramRunner::push`] reads the key of a row.

@@ -26,6 +26,8 @@ use crate::settings::Settings;
 const CACHED_TURN_FACTOR: u64 = 4;
 /// A larger stripe is used once, and not cached.
 const STRIPE_BYTES_MAX: usize = 256 << 10;
+/// With false, a vector search reads the entries of its index from the engine.
+const CACHES_CELLS: bool = true;
 
 /// How far a pass is with the cache of columns.
 pub(super) enum Striping {
@@ -33,6 +35,8 @@ pub(super) enum Striping {
     Never,
     /// Before the first turn in a span.
     Unknown,
+    /// The same for the cells of a vector index. They are short, but each search reads dozens, so they count as long.
+    Cells,
     /// The scan of the span is short so far, with this many rows.
     Short(u64),
     Long(Box<LongScan>),
@@ -51,12 +55,12 @@ pub(super) struct LongScan {
 
 impl Striping {
     pub fn of(request: &ScanRequest) -> Striping {
-        let reads_columns = request
-            .program
-            .as_ref()
-            .is_some_and(|it| !matches!(it.output, Output::Sample(_) | Output::Estimates(_)));
         let is_plain = !request.reverse && request.read.lock.is_none();
-        if reads_columns && is_plain { Striping::Unknown } else { Striping::Never }
+        match request.program.as_ref().filter(|_| is_plain).map(|program| &program.output) {
+            Some(Output::Estimates(_)) if CACHES_CELLS => Striping::Cells,
+            None | Some(Output::Sample(_) | Output::Estimates(_)) => Striping::Never,
+            Some(_) => Striping::Unknown,
+        }
     }
 
     /// The pass goes on with another span. After a short one, it is not worth a look at the cache.
@@ -64,7 +68,7 @@ impl Striping {
         match self {
             Striping::Long(_) => *self = Striping::Unknown,
             Striping::Short(rows) => *rows = 0,
-            Striping::Never | Striping::Unknown => {}
+            Striping::Never | Striping::Unknown | Striping::Cells => {}
         }
     }
 }
@@ -75,10 +79,13 @@ impl Pass {
         self.turn_keys = self.rows_per_turn;
         let view = source.reader.snapshot().stripes().filter(|_| !matches!(self.striping, Striping::Never));
         let Some(view) = view else { return self.turn_in_engine(None, settings) };
-        if matches!(self.striping, Striping::Unknown)
-            && self.rows_left >= settings.stripe_scan_rows
-            && view.has_stripe_within(&self.span)
-        {
+        let is_long = match self.striping {
+            Striping::Unknown => {
+                self.rows_left >= settings.stripe_scan_rows && view.has_stripe_within(&self.span)
+            }
+            _ => matches!(self.striping, Striping::Cells),
+        };
+        if is_long {
             self.striping = self.long_scan();
         }
         let rows_earlier = match std::mem::replace(&mut self.striping, Striping::Short(0)) {
@@ -88,7 +95,7 @@ impl Pass {
                 return progress;
             }
             Striping::Short(rows) => rows,
-            Striping::Never | Striping::Unknown => 0,
+            Striping::Never | Striping::Unknown | Striping::Cells => 0,
         };
         let start = self.span.start.clone();
         let examined_earlier = self.examined;
