@@ -65,6 +65,7 @@ async fn the_usual_forms_of_a_search_use_the_index() {
     for sql in [
         "SELECT id, v <-> $Q AS distance FROM t ORDER BY distance LIMIT 5",
         "SELECT id FROM t ORDER BY $Q <-> v, id DESC LIMIT 5 OFFSET 3",
+        "SELECT id, l2_distance(v, $Q) FROM t ORDER BY v <-> $Q LIMIT 5",
         "EXECUTE near($Q, 4)",
         "SELECT id FROM t ORDER BY v <-> (SELECT v FROM t WHERE id + 0 = 7) LIMIT 5",
         "WITH q AS (SELECT $Q::vector AS v) SELECT id FROM t, q ORDER BY t.v <-> q.v LIMIT 5",
@@ -131,6 +132,8 @@ async fn other_queries_stay_exact() {
     for sql in [
         "SELECT id FROM t ORDER BY v <-> $Q",
         "SELECT id FROM t ORDER BY v <-> $Q DESC LIMIT 5",
+        "SELECT id, v <-> $Q FROM t ORDER BY l2_distance(v, $Q) LIMIT 5",
+        "SELECT id FROM t ORDER BY public.l2_distance(v, $Q) LIMIT 5",
         "SELECT id FROM t ORDER BY v <-> $Q NULLS FIRST LIMIT 5",
         "SELECT id FROM t ORDER BY v <=> $Q LIMIT 5",
         "SELECT id FROM t ORDER BY v <-> $Q FETCH FIRST 5 ROWS WITH TIES",

@@ -112,7 +112,7 @@ impl Binder<'_> {
             .collect();
         match self.choose(&candidates, &types, false) {
             Choice::One(index) => {
-                let function = &all[index];
+                let function = super::members::called_by_name(&all[index]);
                 self.use_member(function.oid, Some((pos, pos)));
                 let wanted = resolve_polymorphic(function.args, &types)
                     .ok_or_else(|| Error::internal("the chosen function does not accept the arguments"))?;

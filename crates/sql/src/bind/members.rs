@@ -4,7 +4,7 @@
 //! name or the search path has the extension's schema. Stored text names the extension instead of its schema
 //! ([`datum::extensions::Extension::qualifier`]).
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use catalog::ExtensionDescriptor;
 use catalog::access::Privileges;
@@ -157,7 +157,7 @@ impl Binder<'_> {
             |(index, f): (usize, &&'static Function)| Candidate { args: f.args, variadic: f.variadic, index };
         let candidates: Vec<Candidate<'_>> = all.iter().enumerate().map(candidate).collect();
         let Choice::One(index) = self.choose(&candidates, &types, false) else { return Ok(None) };
-        let function = all[index];
+        let function = called_by_name(all[index]);
         let Some(wanted) = resolve_polymorphic(function.args, &types) else { return Ok(None) };
         self.use_named_member(function.oid, &call.name)?;
         let mut coerced = Vec::with_capacity(args.len());
@@ -170,4 +170,20 @@ impl Binder<'_> {
             ty: result_type(function.ret, function.args, &wanted),
         }))
     }
+}
+
+/// The function for a call by its name. A distance of pgvector is a copy without its operator: as in PostgreSQL, only the
+/// operator searches a vector index. A leaseholder finds the original, which computes the same.
+pub(super) fn called_by_name(function: &'static Function) -> &'static Function {
+    fn is_distance(function: &Function) -> bool {
+        extensions::VECTOR.has(function.oid) && matches!(function.operator, Some("<->" | "<#>" | "<=>" | "<~>"))
+    }
+    static COPIES: LazyLock<Vec<Function>> = LazyLock::new(|| {
+        let distances = function::all_functions().iter().filter(|function| is_distance(function));
+        distances.map(|function| Function { operator: None, ..function.clone() }).collect()
+    });
+    if !is_distance(function) {
+        return function;
+    }
+    COPIES.iter().find(|copy| copy.oid == function.oid).unwrap_or(function)
 }
