@@ -161,15 +161,17 @@ impl<'p> Rounds<'p> {
         cx.counters().scanned(self.target, 1, 0);
         let (wanted, enough) = (self.budget.wanted, self.budget.enough_rows());
         let mut goal = self.budget.first_candidates();
+        // Set once only a bound keeps the rows too few. Each round then doubles the candidates and the cells.
+        let mut is_widening = false;
         while goal <= self.budget.candidates_max {
             self.rounds += 1;
             let count = match planted::on(Bug::OrderByEstimate) {
                 true => wanted.max(1),
                 false => goal - self.candidates,
             };
-            let Some(keys) = self.cells.take(count, self.budget.cells_for(goal), cx).await? else {
-                return Ok(false);
-            };
+            let cells_min = if is_widening { 2 * self.cells.cells_read() } else { 0 };
+            let cells = self.budget.cells_for(goal).max(cells_min);
+            let Some(keys) = self.cells.take(count, cells, cx).await? else { return Ok(false) };
             self.candidates += keys.len();
             cx.counters().fetched(self.target, keys.len());
             let held_before = self.held_rows;
@@ -183,10 +185,12 @@ impl<'p> Rounds<'p> {
             if self.cells.is_exhausted() {
                 return Ok(self.held_rows >= wanted);
             }
-            // Otherwise a bound has left too few rows. The search then ends with a round that finds none within it.
-            if self.passed >= enough && (self.held_rows >= wanted || self.held_rows == held_before) {
+            // Only a scan of all rows could prove that no other one lies within a bound.
+            let gives_up = is_widening && self.held_rows == held_before;
+            if self.passed >= enough && (self.held_rows >= wanted || gives_up) {
                 return Ok(true);
             }
+            is_widening = self.passed >= enough;
             goal = self.budget.next_candidates(self.candidates, self.passed);
         }
         Ok(false)

@@ -168,7 +168,10 @@ async fn a_search_reads_its_budget_and_no_more() {
 
     let none_near = "SELECT id FROM t WHERE v <-> $Q < 0.001 ORDER BY v <-> $Q LIMIT 10";
     let plan = explain(&mut client, none_near).await;
-    assert!(count(&plan, "Candidates") == 100 && !plan.contains("Otherwise"), "{plan}");
+    assert!(count(&plan, "Candidates") == 200 && !plan.contains("Otherwise"), "{plan}");
+    // The function is an ordinary filter, so nothing but the table can prove that answer.
+    let plan = explain(&mut client, &none_near.replacen("v <-> $Q", "l2_distance(v, $Q)", 1)).await;
+    assert!(plan.contains("Seq Scan on t"), "{plan}");
 
     // VX6: ranges do not change the rows.
     let before = search(&mut client, "approximate", nearest).await;
