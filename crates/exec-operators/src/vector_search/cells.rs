@@ -175,8 +175,12 @@ impl CellScan {
         if (1..self.entries.len()).contains(&left) {
             // The best come last. Of equal estimates, the lower key is better.
             let key = |entry: &Entry| whole(entry).ok().map(|whole| whole.key);
+            let ties = |a: &Entry, b: &Entry| match planted::on(Bug::TiesByPage) {
+                true => b.offset.cmp(&a.offset),
+                false => key(b).cmp(&key(a)),
+            };
             self.entries.select_nth_unstable_by(left, |a, b| {
-                b.estimate.total_cmp(&a.estimate).then_with(|| key(b).cmp(&key(a)))
+                b.estimate.total_cmp(&a.estimate).then_with(|| ties(a, b))
             });
         }
         let best = self.entries.split_off(left);

@@ -141,6 +141,8 @@ base::planted_bugs! {
     CandidatesWithoutOwnWrites,
     /// Against VX5: a vector search ends after its first round.
     StopAtFirstBudget,
+    /// Against VX6: of equal estimates, a vector search takes the one that comes first in its page.
+    TiesByPage,
     /// Against VX7: the cells that a vector search reads are not in the read set.
     CellsNotInReadSet,
     /// Against SQ1: the sequence server gives out values beyond the stored bound.

@@ -251,6 +251,21 @@ async fn vx4_a_search_sees_the_writes_of_its_transaction() {
     assert_ne!(client.one(&sql).await, "0");
 }
 
+#[tokio::test]
+async fn vx6_a_split_does_not_change_the_choice_among_equal_vectors() {
+    let (world, mut client) = start(1).await;
+    client
+        .rows(&format!("INSERT INTO t SELECT i, 0, {QUERY} FROM generate_series(101, 400) i; ANALYZE t"))
+        .await;
+    // The last of its 64 candidates.
+    let sql = format!("SELECT id FROM t ORDER BY v <-> {QUERY}, id DESC LIMIT 1");
+    let before = client.one(&sql).await;
+    world.split_everywhere(40, 64).await;
+    assert_eq!(client.one(&sql).await, before);
+    let _bug = plant(Bug::TiesByPage);
+    assert_ne!(client.one(&sql).await, before);
+}
+
 /// Two transactions find no row at a vector, and insert one there. Returns whether both commit.
 async fn both_insert() -> bool {
     let (world, first) = start(300).await;

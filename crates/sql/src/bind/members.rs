@@ -176,7 +176,8 @@ impl Binder<'_> {
 /// operator searches a vector index. A leaseholder finds the original, which computes the same.
 pub(super) fn called_by_name(function: &'static Function) -> &'static Function {
     fn is_distance(function: &Function) -> bool {
-        extensions::VECTOR.has(function.oid) && matches!(function.operator, Some("<->" | "<#>" | "<=>" | "<~>"))
+        extensions::VECTOR.has(function.oid)
+            && matches!(function.operator, Some("<->" | "<#>" | "<=>" | "<~>"))
     }
     static COPIES: LazyLock<Vec<Function>> = LazyLock::new(|| {
         let distances = function::all_functions().iter().filter(|function| is_distance(function));
