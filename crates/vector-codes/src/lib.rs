@@ -12,6 +12,7 @@
 mod codebook;
 mod encoding;
 mod kmeans;
+pub mod planted;
 mod points;
 mod query;
 mod random;

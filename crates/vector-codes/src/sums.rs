@@ -1,10 +1,16 @@
 //! Inner products of vectors whose length is a multiple of 32, with the processor's vector instructions.
 
+use crate::planted::{self, Bug};
+
 /// Floats are added in so many separate sums. Another number would change stored codes (VX2).
 const LANES: usize = 16;
 
 pub(crate) fn float_product(a: &[f32], b: &[f32]) -> f32 {
-    lane_sums(a, b).iter().fold(0.0, |sum, lane| sum + lane)
+    let mut lanes = lane_sums(a, b);
+    if planted::on(Bug::SumsInOtherOrder) {
+        lanes.reverse();
+    }
+    lanes.iter().fold(0.0, |sum, lane| sum + lane)
 }
 
 /// If it were inlined, the additions that follow could keep the compiler from using vector instructions.

@@ -1,3 +1,4 @@
+use crate::planted::{Bug, plant};
 use crate::random::Random;
 use crate::rotation::rotate;
 use crate::sums::{byte_product, float_product, portable_byte_product};
@@ -38,10 +39,26 @@ fn stored_codebook(metric: u8, dimensions: u16, random: &mut Random) -> Vec<u8> 
     bytes
 }
 
+/// The first cells, and the FNV-1a hash of the codes, of twenty vectors.
+fn some_entries(metric: u8, dimensions: u16) -> ([Cell; 4], u64) {
+    let mut random = Random(1);
+    let bytes = stored_codebook(metric, dimensions, &mut random);
+    let codebook = Codebook::decode(&bytes).unwrap();
+    assert_eq!(codebook.encode(), bytes);
+    let mut cells = Vec::new();
+    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+    for _ in 0..20 {
+        let vector = for_metric(vector(&mut random, usize::from(dimensions)), codebook.metric());
+        let (cell, code) = codebook.entry(Some(vector.as_slice()));
+        cells.push(cell);
+        hash = code.iter().fold(hash, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3));
+    }
+    (cells[..4].try_into().unwrap(), hash)
+}
+
 /// Indexes store these entries, so the values must never change (VX2).
 #[test]
 fn entries_have_their_recorded_bytes() {
-    // The metric, the dimensions, the first cells, and the FNV-1a hash of twenty codes.
     let recorded: [(u8, u16, [Cell; 4], u64); 5] = [
         (0, 3, [18, 18, 15, 1], 0xf506_67f2_79d2_46d8),
         (0, 150, [29, 22, 22, 24], 0xc2aa_6a4f_e880_b311),
@@ -49,22 +66,12 @@ fn entries_have_their_recorded_bytes() {
         (2, 256, [3, 11, 20, 22], 0x7c1a_d2c0_98d7_ee74),
         (3, 70, [22, 15, 6, 15], 0x6e6a_0adf_493e_2093),
     ];
-    for (metric, dimensions, first_cells, expected) in recorded {
-        let mut random = Random(1);
-        let bytes = stored_codebook(metric, dimensions, &mut random);
-        let codebook = Codebook::decode(&bytes).unwrap();
-        assert_eq!(codebook.encode(), bytes);
-        let mut cells = Vec::new();
-        let mut hash = 0xcbf2_9ce4_8422_2325_u64;
-        for _ in 0..20 {
-            let vector = for_metric(vector(&mut random, usize::from(dimensions)), codebook.metric());
-            let (cell, code) = codebook.entry(Some(vector.as_slice()));
-            cells.push(cell);
-            hash =
-                code.iter().fold(hash, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3));
-        }
-        assert_eq!((&cells[..4], hash), (first_cells.as_slice(), expected), "{codebook:?}");
+    for (metric, dimensions, first_cells, hash) in recorded {
+        assert_eq!(some_entries(metric, dimensions), (first_cells, hash), "{metric}, {dimensions}");
     }
+    let right = some_entries(0, 150);
+    let _planted = plant(Bug::SumsInOtherOrder);
+    assert_ne!(some_entries(0, 150), right);
 }
 
 #[test]
