@@ -236,3 +236,38 @@ impl Reader<'_> {
         Ok(PartitionBound { types, values })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use vector_codes::{Codebook, Metric};
+
+    use crate::descriptor::*;
+    use crate::encoding::{decode, encode};
+    use crate::testing::table;
+
+    #[test]
+    fn the_cells_of_a_vector_index_keep_their_bytes() {
+        let mut table = table();
+        let plain = IndexDescriptor { id: 2, unique: false, primary: false, ..table.indexes[0].clone() };
+        table.indexes.push(IndexDescriptor { include: Vec::new(), ..plain });
+        let without_method = encode(&Descriptor::Table(table.clone().into())).unwrap();
+        let codebook = Codebook::untrained(Metric::Cosine, 3).unwrap().into();
+        let method = &mut table.indexes[1].method;
+        (method.name, method.parameters) = ("hnsw".into(), vec![("m".into(), "8".into())]);
+        method.set_cells(Some(VectorCells { codebook, trained_rows: 300, budget: 7 }));
+        let bytes = encode(&Descriptor::Table(table.clone().into())).unwrap();
+
+        let head = b"\x0a\x02\x04hnsw\x04\x00\x01\x01m\x018";
+        // Its length, format, metric, dimensions, groups, and the length of a vector.
+        let codebook = b"\x94\x03\x01\x02\x03\x00\x01\x00\x00\x00\x80\x3f";
+        let (origin, centres) = ([0; 4 * 64], [0; 2 * (4 + 64)]);
+        let section = [&head[..], &codebook[..], &origin, &[1, 0], &centres, &[0xac, 0x02, 7]].concat();
+        let at = bytes.windows(section.len()).position(|part| part == section).unwrap();
+        assert_eq!([&bytes[..at], &bytes[at + section.len()..]].concat(), without_method);
+        let Descriptor::Table(read) = decode(&bytes).unwrap() else { panic!("it is a table") };
+        assert_eq!(read.indexes[1].method, table.indexes[1].method);
+
+        table.indexes[1].unique = true;
+        assert!(decode(&encode(&Descriptor::Table(table.into())).unwrap()).is_err());
+    }
+}

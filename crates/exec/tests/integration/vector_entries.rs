@@ -162,6 +162,10 @@ async fn some_indexes_store_nothing_and_say_why() {
         client.rows("DROP INDEX by_v").await;
     }
     assert_eq!(client.code(&format!("{INDEX} WITH (exact = 2)")).await, "22023");
+    client.rows(INDEX).await;
+    for change in ["SET (exact = true)", "RESET (exact)"] {
+        assert_eq!(client.code(&format!("ALTER INDEX by_v {change}")).await, "0A000");
+    }
 }
 
 #[tokio::test]

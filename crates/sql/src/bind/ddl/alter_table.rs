@@ -55,6 +55,10 @@ impl Binder<'_> {
                 {
                     Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", full(name))))
                 }
+                [Alter::SetOptions(options)] if options.iter().any(|it| it.0 == catalog::EXACT) => {
+                    Err(Error::unsupported("changing the parameter \"exact\"")
+                        .hint("Drop the index, and create it again."))
+                }
                 [Alter::Nothing | Alter::SetOptions(_)] => Ok(Statement::Nothing("ALTER INDEX")),
                 _ => Err(Error::unsupported("this form of ALTER INDEX")),
             };
