@@ -175,9 +175,9 @@ impl<'a> Partner<'a> {
         let start = self.round(&self.unsettled()).await?.at;
         let mut descriptors = Vec::new();
         for id in self.tx.changed() {
-            let bytes =
-                catalog.get(id).map(|descriptor| super::portable::changed_bytes(descriptor, self.node));
-            descriptors.push((id.0, bytes.transpose()?));
+            // A job writes only the tables of its steps.
+            let changed = catalog.get(id).map(|it| self.node.catalog.without_codebooks(it));
+            descriptors.push((id.0, changed.as_ref().map(encoding::encode).transpose()?.map(Into::into)));
         }
         let zones = zones_of(&draft, catalog);
         let reservation = match zones.is_empty() {

@@ -33,20 +33,6 @@ pub fn table_bytes(table: &TableDescriptor, filled: &[IndexId]) -> Result<Bytes>
     Ok(encoding::encode(&Descriptor::Table(Arc::new(table)))?.into())
 }
 
-/// A descriptor that the transaction of a job has changed. A job writes only the tables of its steps, so this one needs
-/// no codebooks. Without them it is another version, because nodes cache layouts by the version.
-pub(super) fn changed_bytes(descriptor: &Descriptor, node: &Node) -> Result<Bytes> {
-    let bytes = match descriptor {
-        Descriptor::Table(table) if table.codebook_bytes() > 0 => {
-            let mut table = TableDescriptor { version: node.catalog.next_version(), ..(**table).clone() };
-            table.forget_training();
-            encoding::encode(&Descriptor::Table(Arc::new(table)))
-        }
-        _ => encoding::encode(descriptor),
-    };
-    Ok(bytes?.into())
-}
-
 /// A catalog with the table of [`table_bytes`], and that table. It has a new version, and the types of the catalog.
 pub(super) fn with_table(
     catalog: &Snapshot,

@@ -28,7 +28,9 @@ use std::time::Duration;
 use base::env::Env;
 use base::shards::ReadMostly;
 use base::{Key, Span, Timestamp};
-use catalog::{DescriptorId, FIRST_USER_ID, Snapshot, TableStatistics, encoding, keys};
+use catalog::{
+    Descriptor, DescriptorId, FIRST_USER_ID, Snapshot, TableDescriptor, TableStatistics, encoding, keys,
+};
 use datum::{Error, Result};
 use parking_lot::Mutex;
 use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
@@ -352,6 +354,19 @@ impl StoredCatalog {
                 Ok(_) => return next,
                 Err(other) => last = other,
             }
+        }
+    }
+
+    /// A descriptor for a record whose readers compute no entries of vector indexes. Codebooks are large, and tell about
+    /// rows. Without them a table is another version, because nodes cache layouts by the version (VX1).
+    pub fn without_codebooks(&self, descriptor: &Descriptor) -> Descriptor {
+        match descriptor {
+            Descriptor::Table(table) if table.codebook_bytes() > 0 => {
+                let mut table = TableDescriptor { version: self.next_version(), ..(**table).clone() };
+                table.forget_training();
+                Descriptor::Table(Arc::new(table))
+            }
+            _ => descriptor.clone(),
         }
     }
 

@@ -232,7 +232,8 @@ impl Tx {
                 return Ok(());
             }
         }
-        let descriptors = ids.iter().map(|id| (*id, self.catalog.get(*id).cloned())).collect();
+        let noted = |id: DescriptorId| self.catalog.get(id).map(|it| self.stored.without_codebooks(it));
+        let descriptors = ids.iter().map(|id| (*id, noted(*id))).collect();
         let step = self.order.take_step();
         let parts = CatalogNote { table: table.id, descriptors }.keys(table.database, self.txn.id(), step)?;
         let note = parts.first().cloned().unwrap_or_default();
