@@ -90,6 +90,19 @@ def test_a_fallen_recall_is_shown_and_mended_once_the_training_is_on(start):
     eventually(lambda: node.metrics()["holdfast_vector_index_recall_min"] == pytest.approx(recall(node)))
 
 
+def test_a_refresh_with_other_vectors_counts_as_a_fall(start):
+    node = start(env=ENV)
+    node.sql(f"CREATE EXTENSION vector; CREATE TABLE items (id int PRIMARY KEY, e vector({DIMENSIONS}))")
+    put(node, range(2000))
+    node.sql("CREATE MATERIALIZED VIEW copied AS TABLE items; CREATE INDEX nearest ON copied USING hnsw (e vector_l2_ops)")
+    await_trainings([node], 0)
+    node.sql("REFRESH MATERIALIZED VIEW copied WITH NO DATA")
+    put(node, range(2000), axes=range(DIMENSIONS))
+    node.sql("REFRESH MATERIALIZED VIEW copied")
+    await_trainings([node], 1)
+    assert recall(node) > 0.85
+
+
 @pytest.mark.parametrize("index", [
     f"((e::halfvec({DIMENSIONS})) halfvec_cosine_ops) WHERE id % 2 = 0",
     f"((binary_quantize(e)::bit({DIMENSIONS})) bit_hamming_ops)",

@@ -231,6 +231,7 @@ impl Trainer {
 fn is_maintained(catalog: &Snapshot, table: &TableDescriptor) -> bool {
     table.indexes.iter().any(|index| index.cells().is_some())
         && !table.is_partitioned()
+        && !table.is_unpopulated()
         && table.option("autovacuum_enabled").and_then(catalog::option_flag) != Some(false)
         && catalog.schema_by_id(table.schema).is_some_and(|schema| schema.temporary.is_none())
         && catalog::may_train(catalog, table)

@@ -27,6 +27,8 @@ pub(crate) struct Candidate<'a> {
     pub cells: &'a VectorCells,
     /// The last measurement of its present entries.
     pub last: Option<RecallCheck>,
+    /// The recall that its codebook had when it was new, if that was measured.
+    expected_recall: Option<f64>,
     changes: u64,
     table_rows: u64,
     /// This node has trained it on about the present rows. Whatever came of that, another training would be the same.
@@ -54,6 +56,7 @@ impl<'a> Candidate<'a> {
             index,
             cells: index.cells()?,
             last: RecallCheck::last(counted, table, index),
+            expected_recall: RecallCheck::expected(counted, table, index),
             changes: counted.get(table.id, Counter::Changes).max(0).cast_unsigned(),
             table_rows: counted.live_rows(table, catalog).as_i64().unwrap_or(0).cast_unsigned(),
             is_fresh: false,
@@ -97,8 +100,8 @@ impl<'a> Candidate<'a> {
     /// only beside the one that the codebook had on the rows of its training.
     pub(crate) fn judge(&self, rows: u64, recall: f64) -> RecallCheck {
         let is_as_trained = rows.abs_diff(self.cells.trained_rows) <= rows / CHANGED_PART;
-        let expected_recall = match self.last {
-            Some(last) => last.expected_recall,
+        let expected_recall = match self.expected_recall {
+            Some(expected) => expected,
             None if is_as_trained || self.is_fresh => recall,
             None => 1.0,
         };

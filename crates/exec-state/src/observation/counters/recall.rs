@@ -3,19 +3,21 @@
 //! It is one counter, so that the parts of two nodes' measurements never mix. Its bits are stored and sent:
 //!
 //! ```text
-//!   changes: 32 │ build: 11 │ needs training: 1 │ expected recall: 10 │ recall: 10
+//!   changes: 32 │ index: 7 │ storage: 7 │ needs training: 1 │ expected recall: 7 │ recall: 10
 //! ```
 
 use catalog::{DescriptorId, IndexDescriptor, TableDescriptor};
+use proto::BoxFuture;
 use system_views::{Counter, CounterReport};
 
 use crate::node::Node;
 use crate::node::totals::CounterFilter;
 
-/// Recalls are stored in thousandths.
+/// The recall is stored in thousandths, and the expected one in hundredths.
 const RECALL_SCALE: f64 = 1000.0;
-const RECALL_MASK: u64 = (1 << 10) - 1;
-const BUILD_MASK: u32 = (1 << 11) - 1;
+const EXPECTED_SCALE: f64 = 100.0;
+/// Ids are stored as remainders of this prime. If one repeats by chance, an older measurement counts until the next one.
+const ID_MODULUS: u32 = 127;
 
 /// One measurement of a vector index.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -37,37 +39,56 @@ impl RecallCheck {
         table: &TableDescriptor,
         index: &IndexDescriptor,
     ) -> Option<RecallCheck> {
-        let (build, check) = RecallCheck::unpack(report.get(index.oid, Counter::RECALL_CHECK));
-        (report.get(index.oid, Counter::RECALL_KNOWN_AT) != 0 && build == build_of(table, index))
-            .then_some(check)
+        let (build, check) = RecallCheck::stored(report, index)?;
+        (build == Build::of(table, index)).then_some(check)
     }
 
-    fn pack(self, build: u32) -> i64 {
-        let thousandths = |recall: f64| (recall.clamp(0.0, 1.0) * RECALL_SCALE).round() as u64;
+    /// [`RecallCheck::expected_recall`] for the present codebook. A rewrite or a refresh keeps that, although it may
+    /// bring quite other vectors.
+    pub fn expected(report: &CounterReport, table: &TableDescriptor, index: &IndexDescriptor) -> Option<f64> {
+        let (build, check) = RecallCheck::stored(report, index)?;
+        (build.index == Build::of(table, index).index).then_some(check.expected_recall)
+    }
+
+    fn stored(report: &CounterReport, index: &IndexDescriptor) -> Option<(Build, RecallCheck)> {
+        let is_known = report.get(index.oid, Counter::RECALL_KNOWN_AT) != 0;
+        is_known.then(|| RecallCheck::unpack(report.get(index.oid, Counter::RECALL_CHECK)))
+    }
+
+    fn pack(self, build: Build) -> i64 {
+        let scaled = |recall: f64, scale: f64| (recall.clamp(0.0, 1.0) * scale).round() as u64;
         let bits = (u64::from(self.changes) << 32)
-            | (u64::from(build) << 21)
-            | (u64::from(self.needs_training) << 20)
-            | (thousandths(self.expected_recall) << 10)
-            | thousandths(self.recall);
+            | (build.index << 25)
+            | (build.storage << 18)
+            | (u64::from(self.needs_training) << 17)
+            | (scaled(self.expected_recall, EXPECTED_SCALE) << 10)
+            | scaled(self.recall, RECALL_SCALE);
         bits.cast_signed()
     }
 
-    fn unpack(counter: i64) -> (u32, RecallCheck) {
-        let bits = counter.cast_unsigned();
+    fn unpack(counter: i64) -> (Build, RecallCheck) {
+        let field = |first: u32, bits: u32| (counter.cast_unsigned() >> first) & ((1 << bits) - 1);
         let check = RecallCheck {
-            recall: (bits & RECALL_MASK) as f64 / RECALL_SCALE,
-            expected_recall: ((bits >> 10) & RECALL_MASK) as f64 / RECALL_SCALE,
-            needs_training: (bits >> 20) & 1 == 1,
-            changes: (bits >> 32) as u32,
+            recall: field(0, 10) as f64 / RECALL_SCALE,
+            expected_recall: field(10, 7) as f64 / EXPECTED_SCALE,
+            needs_training: field(17, 1) == 1,
+            changes: field(32, 32) as u32,
         };
-        (((bits >> 21) as u32) & BUILD_MASK, check)
+        (Build { index: field(25, 7), storage: field(18, 7) }, check)
     }
 }
 
-/// New entries have a new index id or a new storage. If the number repeats by chance, an older measurement counts
-/// until the next one.
-fn build_of(table: &TableDescriptor, index: &IndexDescriptor) -> u32 {
-    index.id.wrapping_add(table.storage_id) & BUILD_MASK
+/// The entries that were measured. A training gives the index a new id, and a rewrite gives it a new storage.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Build {
+    index: u64,
+    storage: u64,
+}
+
+impl Build {
+    fn of(table: &TableDescriptor, index: &IndexDescriptor) -> Build {
+        Build { index: u64::from(index.id % ID_MODULUS), storage: u64::from(table.storage_id % ID_MODULUS) }
+    }
 }
 
 impl Node {
@@ -83,29 +104,30 @@ impl Node {
     }
 
     /// The sums of all nodes for a table and its indexes.
-    pub async fn counters_with_indexes(&self, table: &TableDescriptor) -> CounterReport {
+    pub fn counters_with_indexes(&self, table: &TableDescriptor) -> BoxFuture<'_, CounterReport> {
         let ids = table.indexes.iter().map(|index| index.oid.0).chain([table.id.0, table.storage_id]);
         let ids: std::collections::BTreeSet<u32> = ids.collect();
         let filter = CounterFilter { scope: table.database.0, ids: Some(ids.into_iter().collect()) };
-        self.sum_counters(filter).await.found
+        Box::pin(async move { self.sum_counters(filter).await.found })
     }
 
     /// Notes a measurement of a vector index.
     pub fn note_recall(&self, table: &TableDescriptor, index: &IndexDescriptor, check: RecallCheck) {
-        let packed = (Counter::RECALL_CHECK, check.pack(build_of(table, index)));
+        let packed = (Counter::RECALL_CHECK, check.pack(Build::of(table, index)));
         self.note(table, index.oid.0, &[(Counter::RECALL_KNOWN_AT, self.now()), packed]);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::RecallCheck;
+    use super::{Build, RecallCheck};
 
     #[test]
     fn a_check_has_fixed_bits() {
         let check =
             RecallCheck { recall: 0.875, expected_recall: 1.0, needs_training: true, changes: u32::MAX };
-        assert_eq!(check.pack(0x7FE).cast_unsigned(), 0xFFFF_FFFF_FFDF_A36B);
-        assert_eq!(RecallCheck::unpack(check.pack(0x7FE)), (0x7FE, check));
+        let build = Build { index: 126, storage: 125 };
+        assert_eq!(check.pack(build).cast_unsigned(), 0xFFFF_FFFF_FDF7_936B);
+        assert_eq!(RecallCheck::unpack(check.pack(build)), (build, check));
     }
 }
