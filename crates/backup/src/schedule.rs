@@ -328,3 +328,46 @@ impl Planner for BackupPlanner {
         Ok(jobs)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use base::encoding::Hex;
+    use catalog::backup::Scope;
+
+    use super::*;
+    use crate::destination::Destination;
+
+    const TARGET: &str = "00010165000001";
+    const LAYER: &str = "016303000004";
+
+    fn target() -> Target {
+        let destination = Destination::Connection("e".into(), String::new());
+        Target { scope: Scope::Cluster, destination, key: None, has_history: true }
+    }
+
+    fn layer() -> LayerName {
+        LayerName { chain: "c".into(), end: Timestamp::new(3, 0), start: None, tag: 4 }
+    }
+
+    #[test]
+    fn the_option_standby_follows_the_released_bytes_of_a_state() {
+        let full = Recurrence::parse("@daily").ok();
+        let mut state = State::new(target(), full, Some(Duration::from_secs(2)), 7);
+        state.chain = Some(Chain { tip: layer(), last_full: layer(), next_full: Timestamp::new(5, 0) });
+        let released = format!("01{TARGET}0106406461696c790102000700000001{LAYER}{LAYER}050000000000");
+        for (standby, tail) in [(None, ""), (Some(Standby { lacks_full: true, is_merging: false }), "0100")] {
+            state.standby = standby;
+            let bytes = state.encode();
+            assert_eq!(Hex(&bytes).to_string(), format!("{released}{tail}"));
+            assert_eq!(State::decode(&bytes).unwrap().encode(), bytes);
+        }
+    }
+
+    #[test]
+    fn the_details_of_a_merge_keep_their_bytes() {
+        let running_fulls = vec![Timestamp::new(2, 0)];
+        let job = merging::Details { target: target(), last: layer(), running_fulls }.job(String::new());
+        assert_eq!(job.kind, "BACKUP MERGE");
+        assert_eq!(Hex(&job.details).to_string(), format!("01{TARGET}{LAYER}010200"));
+    }
+}
