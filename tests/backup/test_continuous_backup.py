@@ -1,5 +1,7 @@
 """Nothing holds up the increments of a schedule, and one for a standby keeps its paths short."""
 
+import bisect
+
 import pytest
 
 from backup.client import now, one, refused, rows, run
@@ -63,6 +65,57 @@ def test_a_full_backup_without_the_build_is_found(single, monkeypatch):
     monkeypatch.setenv("HOLDFAST_TEST_PLANT", "FullSkipsUnpublished")
     with pytest.raises(AssertionError):
         check_build(single(), "CREATE INDEX ON t (word)", "during")
+
+
+@pytest.mark.parametrize("ddl, options", [
+    ("CREATE INDEX ON t (id, word)", ""),
+    ("ALTER TABLE t SET (distribution_column = 'id', shard_count = 3)", "WITH revision_history"),
+])
+def test_what_a_build_has_deleted_after_an_increment_stays_deleted(single, ddl, options):
+    node, increment = single(), f"BACKUP INTO LATEST IN '{URL}' {options}"
+    run(node, TABLE)
+    run(node, f"BACKUP INTO '{URL}' {options}")
+    with Session(node.url()) as session, Session(node.url()) as writer, Session(node.url()) as watcher:
+        session.run("BEGIN")
+        session.run(ddl)
+        assert one(node, increment).bytes > ROWS * KEY_BYTES
+        session.run("ROLLBACK")
+        run(node, "DELETE FROM t WHERE id <= 10")
+        writer.run("BEGIN; DELETE FROM t WHERE id <= 20; UPDATE t SET word = 'new' WHERE id = 21")
+        building = session.start(ddl)
+        watcher.sees_waiting(session, writer, building)
+        assert one(node, increment).bytes > ROWS * KEY_BYTES
+        writer.run("COMMIT")
+        building.result()
+    moment = now(node)
+    run(node, "DELETE FROM t WHERE id <= 30")
+    assert one(node, increment).bytes < ROWS * KEY_BYTES / 4
+    at = moment if options else None
+    restored = one(node, f"RESTORE TABLE t AS u FROM LATEST IN '{URL}' {f'AS OF SYSTEM TIME {at}' if at else ''}")
+    assert (restored.rows, restored.index_entries) == ((ROWS - 20, 0) if at else (ROWS - 30, ROWS - 30))
+    assert rows(node, "u") == rows(node, "t", at)
+    check_indexes(node)
+
+
+def test_the_increment_with_the_commit_of_a_load_is_small(single, monkeypatch):
+    monkeypatch.setenv("HOLDFAST_TEST_THRESHOLDS", "load.private_bytes=20000")
+    monkeypatch.setenv("HOLDFAST_TEST_DISPOSABLE_NODE", "1")
+    node, (create, insert) = single(), TABLE.split(";")
+    run(node, f"{create}; CREATE INDEX ON t (word)")
+    run(node, f"BACKUP TABLE t INTO '{URL}'")
+    first = int(now(node)) + 1
+    run(node, insert)
+    assert node.metrics()['holdfast_sql_private_loads_total{outcome="published"}'] == 1
+    moments = range(first, int(now(node)))
+    is_loaded = lambda at: bool(run(node, f"SELECT 1 FROM t AS OF SYSTEM TIME {at} LIMIT 1"))
+    before_commit = moments[bisect.bisect_left(moments, True, key=is_loaded) - 1]
+    run(node, f"BACKUP TABLE t INTO LATEST IN '{URL}' AS OF SYSTEM TIME {before_commit}")
+    assert one(node, f"RESTORE TABLE t AS empty FROM LATEST IN '{URL}'").rows == 0
+    run(node, "DELETE FROM t WHERE id = 1")
+    assert one(node, f"BACKUP TABLE t INTO LATEST IN '{URL}'").bytes < ROWS * KEY_BYTES / 4
+    restored = one(node, f"RESTORE TABLE t AS u FROM LATEST IN '{URL}'")
+    assert (restored.rows, restored.index_entries) == (ROWS - 1, ROWS - 1)
+    assert rows(node, "u") == rows(node, "t")
 
 
 def test_a_backup_of_one_table_lacks_the_builds_of_others(single):
