@@ -91,7 +91,12 @@ impl LayerFinder {
 
     /// The layers of the followed chain, by their ends. Fails if another chain has taken its place, so that a failover
     /// does not pass over that one's commits. A standby that only follows first applies what is left.
-    async fn list(&self, collection: &Collection, following: &Following, limit: Timestamp) -> Result<Vec<LayerName>> {
+    async fn list(
+        &self,
+        collection: &Collection,
+        following: &Following,
+        limit: Timestamp,
+    ) -> Result<Vec<LayerName>> {
         let listing = collection.list().await.or_job_error()?;
         let own: Vec<LayerName> =
             listing.layers().iter().filter(|layer| layer.chain == following.chain).cloned().collect();

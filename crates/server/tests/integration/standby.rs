@@ -7,6 +7,7 @@ use crate::support::{TestNode, code, until};
 
 const EAST: &str = "'nodelocal://self/east'";
 const WEST: &str = "'nodelocal://self/west'";
+const PASSPHRASE: &str = "encryption_passphrase = 'hush'";
 
 /// A cluster of one node, and a session there.
 struct Site {
@@ -44,6 +45,11 @@ impl Site {
         until(state, async || backups.standby().await.is_ok_and(|status| status.state.name() == state)).await;
     }
 
+    async fn create_schedule(&self, passphrase: &str) {
+        let backup = format!("BACKUP INTO {EAST} WITH standby, {passphrase}");
+        self.run(&format!("CREATE SCHEDULE s FOR {backup} RECURRING '@every 1s'")).await;
+    }
+
     /// Returns the moment of the demotion.
     async fn demote(&self) -> String {
         let row = self.run("ALTER CLUSTER DEMOTE").await;
@@ -72,12 +78,8 @@ async fn run(client: &Client, sql: &str) -> Result<String, String> {
 async fn two_sites(folder: &tempfile::TempDir) -> (Site, Site) {
     let (east, west) = (Site::start(folder).await, Site::start(folder).await);
     east.run("CREATE TABLE t (id serial PRIMARY KEY, v text); INSERT INTO t (v) VALUES ('a')").await;
-    let passphrase = "encryption_passphrase = 'hush'";
-    east.run(&format!(
-        "CREATE SCHEDULE s FOR BACKUP INTO {EAST} WITH standby, {passphrase} RECURRING '@every 1s'"
-    ))
-    .await;
-    west.run(&format!("ALTER CLUSTER FOLLOW {EAST} WITH {passphrase}")).await;
+    east.create_schedule(PASSPHRASE).await;
+    west.run(&format!("ALTER CLUSTER FOLLOW {EAST} WITH {PASSPHRASE}")).await;
     west.shows("SELECT v FROM t", "a").await;
     (east, west)
 }
@@ -132,6 +134,8 @@ async fn a_standby_follows_rows_and_ddl_and_refuses_writes() {
 async fn sb6_a_switchover_and_the_way_back_lose_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
     let (east, west) = two_sites(&folder).await;
+    let now = east.run("SELECT now()").await;
+    assert_eq!(west.error(&format!("ALTER CLUSTER PROMOTE WITH demoted_at = '{now}'")).await, "55000");
     let (writer, _) = east.test.connect().await;
     run(&writer, "BEGIN; INSERT INTO t (v) VALUES ('open')").await.expect("a row");
     east.run("INSERT INTO t (v) VALUES ('b')").await;
@@ -157,6 +161,96 @@ async fn sb6_a_switchover_and_the_way_back_lose_nothing() {
     let next = run(&client, "INSERT INTO t (v) VALUES ('d') RETURNING id").await;
     assert_eq!(next.as_deref(), Ok("5001"), "SB9");
     west.shows("SELECT v FROM t ORDER BY id", "a b c d").await;
+    let history = east.run(&format!("SHOW BACKUP HISTORY IN {WEST} WITH {PASSPHRASE}")).await;
+    assert!(history.contains("CREATE TABLE") && !history.contains("ALTER"), "{history}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sb3_no_kind_of_write_commits_after_a_demotion() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let east = Site::start(&folder).await;
+    east.run(
+        "CREATE ROLE other; CREATE TABLE c (id int PRIMARY KEY, n int); ALTER TABLE c ALTER n SET (commutative = true);
+         INSERT INTO c SELECT i, 0 FROM generate_series(1, 300) i; SELECT lo_create(i) FROM generate_series(1, 300) i",
+    )
+    .await;
+    east.create_schedule(PASSPHRASE).await;
+    let mut writers = Vec::new();
+    for level in ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED"] {
+        for write in [
+            "INSERT INTO c VALUES (-#, 0)",
+            "UPDATE c SET n = n + 1 WHERE id = #",
+            "DELETE FROM c WHERE id = #",
+            "SELECT holdfast_once('#')",
+            "SELECT lo_put(#, 0, 'x')",
+            "COMMENT ON LARGE OBJECT # IS 'x'",
+            "GRANT SELECT ON LARGE OBJECT # TO other",
+            "ALTER LARGE OBJECT # OWNER TO other",
+            "CREATE SCHEMA s#",
+        ] {
+            let (client, _) = east.test.connect().await;
+            // After this statement, a demotion does not end the session.
+            run(&client, "ALTER CLUSTER PROMOTE").await.expect("a warning");
+            let write = write.replace('#', &(writers.len() + 1).to_string());
+            let sql = format!("BEGIN ISOLATION LEVEL {level}; {write}");
+            run(&client, &sql).await.expect(&sql);
+            writers.push((sql, client));
+        }
+    }
+    east.demote().await;
+    for (sql, client) in writers {
+        let code = run(&client, "COMMIT").await.expect_err(&sql);
+        assert!(["40001", "25006"].contains(&code.as_str()), "{sql}: {code}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn all_kinds_of_data_reach_the_new_primary() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (east, west) = two_sites(&folder).await;
+    east.run("CREATE EXTENSION vector").await;
+    east.run(
+        "CREATE TABLE k (id int PRIMARY KEY, hits int, body text, at vector(2)); CREATE SEQUENCE tickets ORDER;
+         ALTER TABLE k ALTER hits SET (commutative = true); CREATE INDEX ON k USING hnsw (at vector_l2_ops);
+         INSERT INTO k SELECT i, 0, repeat(i::text, 9000), ARRAY[i, 0]::vector FROM generate_series(1, 3) i;
+         SELECT lo_from_bytea(7, 'old'), lo_create(8)",
+    )
+    .await;
+    west.shows("SELECT sum(length(body)) FROM k", "27000").await;
+    east.run("UPDATE k SET hits = hits + 5 WHERE id = 1").await;
+    east.run(
+        "UPDATE k SET body = repeat('x', 5000), at = '[9, 9]' WHERE id = 2; DELETE FROM k WHERE id = 3;
+         SELECT lo_put(7, 0, 'new'), lo_unlink(8), holdfast_once('paid')",
+    )
+    .await;
+    let ticket = east.run("SELECT nextval('tickets')").await;
+
+    let demoted_at = east.demote().await;
+    west.run(&format!("ALTER CLUSTER PROMOTE WITH demoted_at = '{demoted_at}'")).await;
+    let rows = west.run("SELECT id, hits, right(body, 1), length(body) FROM k ORDER BY id").await;
+    assert_eq!(rows, "1|5|1|9000 2|0|x|5000");
+    assert_eq!(
+        west.run("SET enable_seqscan = off; SELECT id FROM k ORDER BY at <-> '[8, 8]' LIMIT 3").await,
+        "2 1"
+    );
+    assert_eq!(
+        west.run("SELECT oid, encode(lo_get(oid), 'escape') FROM pg_largeobject_metadata").await,
+        "7|new"
+    );
+    assert_eq!(west.run("SELECT holdfast_outcome('paid')").await, "committed");
+    assert_eq!(west.run(&format!("SELECT nextval('tickets') > {ticket}")).await, "t");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sb2_a_failover_does_not_pass_over_the_chain_of_another_schedule() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (east, west) = two_sites(&folder).await;
+    east.run("DROP SCHEDULE s").await;
+    east.create_schedule("encryption_passphrase = 'another'").await;
+    east.shows("SELECT count(restorable_until) FROM holdfast_schedules", "1").await;
+    assert_eq!(west.error("ALTER CLUSTER PROMOTE").await, "55000");
+    let status = "SELECT state, error FROM holdfast_standby";
+    west.shows(status, "following|the primary has begun another chain of backups").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
