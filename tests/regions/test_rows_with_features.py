@@ -244,3 +244,30 @@ def test_a_database_can_give_up_its_regions(shop):
         eu("; ".join(f"ALTER DATABASE former DROP REGION {region}" for region in REGIONS))
         assert eu("SHOW REGIONS FROM DATABASE") == []
         assert eu("SELECT id, to_regtype('crdb_internal_region') FROM t") == [(1, None)]
+
+
+def test_a_vector_search_reads_the_cells_of_its_regions(clients):
+    eu, us, _ = clients
+    eu(f"""
+        CREATE EXTENSION vector;
+        CREATE TABLE t (id int PRIMARY KEY, v vector(3)) {BY_ROW};
+        INSERT INTO t (id, v, crdb_region) SELECT g, ARRAY[sin(g), cos(g * 1.7), sin(g * 2.3)], (enum_range(NULL::crdb_internal_region))[g % 3 + 1]
+            FROM generate_series(1, 2400) g""")
+    eu("CREATE INDEX ON t USING hnsw (v vector_l2_ops)")
+    eu("UPDATE t SET v = '[0.3,-0.2,0.5]', crdb_region = 'us' WHERE id = 3")
+    us("SET enable_seqscan = off")
+
+    def search(condition: str) -> list[tuple[int, str]]:
+        query = f"SELECT id, crdb_region FROM t WHERE {condition} ORDER BY v <-> '[0.3,-0.2,0.5]' LIMIT 10"
+        plan = "\n".join(line for line, in us(f"EXPLAIN ANALYZE {query}"))
+        assert "Search Rounds" in plan and "Otherwise" not in plan, plan
+        found = {mode: us(f"SET vector_search = {mode}") or us(query) for mode in ("exact", "exhaustive", "approximate")}
+        assert found["exhaustive"] == found["exact"] and len(found["approximate"]) == 10
+        return found["approximate"]
+
+    everywhere = search("true")
+    assert everywhere[0] == (3, "us") and len({region for _, region in everywhere}) > 1
+    assert {region for _, region in search("crdb_region = 'eu'")} == {"eu"}
+    us("SET enforce_home_region = on")
+    assert search("crdb_region = 'us'")[0] == (3, "us")
+    assert us.outcome("SELECT id FROM t ORDER BY v <-> '[1,1,1]' LIMIT 1") == "XCHR1"
