@@ -229,6 +229,32 @@ async fn vx5_no_answer_is_short() {
 }
 
 #[tokio::test]
+async fn each_form_of_a_policy_lets_a_search_use_the_index_and_hides_its_rows() {
+    let (_world, mut client) = start(300).await;
+    client.rows("CREATE TABLE tenants AS SELECT n FROM generate_series(0, 49) n; ANALYZE tenants").await;
+    client.rows("CREATE ROLE ann; GRANT SELECT ON t, tenants TO ann; SET enable_seqscan = off").await;
+    client.rows("ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON t USING (true)").await;
+    for policy in [
+        "tenant < 50",
+        "tenant <= (SELECT max(n) FROM tenants)",
+        "tenant / 50 = (SELECT min(n) FROM tenants)",
+        "tenant = ANY (ARRAY(SELECT n FROM tenants))",
+        "tenant IN (SELECT n FROM tenants)",
+    ] {
+        client.rows(&format!("RESET ROLE; ALTER POLICY own ON t USING ({policy}); SET ROLE ann")).await;
+        // The division would fail for each hidden row.
+        for rest in [
+            "WHERE v <-> $Q < 9",
+            "WHERE 1 / (1 - tenant / 50) = 1",
+            "LEFT JOIN tenants ON n = 1 / (1 - tenant / 50)",
+        ] {
+            check_uses(&mut client, "by_l2", &format!("SELECT id FROM t {rest} ORDER BY v <-> $Q LIMIT 5"))
+                .await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn vx4_rows_are_chosen_by_their_true_distances() {
     let (_world, mut client) = start(300).await;
     let sql = "SELECT id FROM t ORDER BY v <-> $Q LIMIT 60";

@@ -21,13 +21,7 @@ impl<'e> Distance<'e> {
     /// `own` has the columns of the rows.
     pub(super) fn of(expr: &'e Expr, own: &Columns) -> Option<Distance<'e>> {
         let Expr::Call { function, args, .. } = strip(expr) else { return None };
-        let metric = match function.operator.filter(|_| VECTOR.has(function.oid))? {
-            "<->" => Metric::L2,
-            "<#>" => Metric::InnerProduct,
-            "<=>" => Metric::Cosine,
-            "<~>" => Metric::Hamming,
-            _ => return None,
-        };
+        let metric = metric_of(function)?;
         let [a, b] = &args[..] else { return None };
         let (vector, query) = if own.touches(a) { (a, b) } else { (b, a) };
         (own.has_all(vector) && !own.touches(query)).then_some(Distance { function, metric, vector, query })
@@ -49,6 +43,21 @@ impl<'e> Distance<'e> {
         };
         let is_alike = std::ptr::eq(self.function, other.function) && same_expr(self.vector, other.vector);
         (is_upper_bound && is_alike && !own.touches(end)).then_some(other.query)
+    }
+}
+
+/// Whether an expression has an operator that a vector index can serve.
+pub(super) fn has_distance(expr: &Expr) -> bool {
+    expr.any(&|part| matches!(part, Expr::Call { function, .. } if metric_of(function).is_some()))
+}
+
+fn metric_of(function: &Function) -> Option<Metric> {
+    match function.operator.filter(|_| VECTOR.has(function.oid))? {
+        "<->" => Some(Metric::L2),
+        "<#>" => Some(Metric::InnerProduct),
+        "<=>" => Some(Metric::Cosine),
+        "<~>" => Some(Metric::Hamming),
+        _ => None,
     }
 }
 

@@ -5,12 +5,16 @@
 //!   FROM t, (SELECT $1::vector AS v) q ORDER BY t.v <-> q.v LIMIT 5
 //! ```
 //! As in PostgreSQL with such an index, the subquery then runs even if the table has no rows.
+//!
+//! A subquery that runs before its table in any case moves along, as in `team = ANY (ARRAY(SELECT …))`. The search can
+//! then test that condition on its candidates, also below a join or in a policy.
 
 use datum::Type;
 use datum::builtin::Builtin;
 use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
+use super::distances::has_distance;
 use super::pull_up::read_through;
 use super::rewrite::Columns;
 use super::{Planner, filtered};
@@ -19,22 +23,38 @@ use crate::plan::JoinKind;
 
 /// The input of a LIMIT, as a LATERAL subquery after one row with such vectors. `None` if it computes none.
 pub(super) fn computed_first(planner: &Planner<'_>, input: &Rel) -> Option<Rel> {
-    if varies(input) || planner.acts(input) {
+    if !input.any(&|node| node.exprs().into_iter().any(has_distance)) || varies(input) || planner.acts(input)
+    {
         return None;
     }
     let (mut first, mut rest) = (Rel::unit(), input.clone());
-    move_vectors(planner, &mut rest, &mut first, false);
+    move_vectors(planner, &mut rest, &mut first, Above::default());
     share_equal_subqueries(&first, &mut rest);
     let kind = ApplyUse::Lateral { outer: false, on: None };
     (!first.cols().is_empty()).then(|| Rel::Apply { input: Box::new(first), inner: Box::new(rest), kind })
 }
 
+/// What lies between a node and the LIMIT.
+#[derive(Clone, Copy, Default)]
+struct Above {
+    has_order: bool,
+    /// It may keep a vector from being computed, and so hide the error of that.
+    has_barrier: bool,
+}
+
 /// Moves what computes vectors from `rel` into `first`, where an order above may read them.
-fn move_vectors(planner: &Planner<'_>, rel: &mut Rel, first: &mut Rel, is_sorted: bool) {
-    let is_sorted = is_sorted || matches!(rel, Rel::Sort { .. } | Rel::Window { .. });
-    while is_sorted && let Some(rest) = without_vector(planner, rel, first) {
-        *rel = rest;
+fn move_vectors(planner: &Planner<'_>, rel: &mut Rel, first: &mut Rel, mut above: Above) {
+    above.has_order |= matches!(rel, Rel::Sort { .. } | Rel::Window { .. });
+    if above.has_order {
+        let mut without_one = |rel: &mut Rel| match without_first_subquery(rel, first) {
+            None if !above.has_barrier => without_vector(planner, rel, first),
+            rest => rest,
+        };
+        while let Some(rest) = without_one(rel) {
+            *rel = rest;
+        }
     }
+    above.has_barrier |= matches!(rel, Rel::Barrier { .. });
     let inputs = match rel {
         Rel::Join { kind: JoinKind::Inner, .. } => 2,
         Rel::Join { kind: JoinKind::Left | JoinKind::Semi | JoinKind::Anti, .. }
@@ -42,17 +62,32 @@ fn move_vectors(planner: &Planner<'_>, rel: &mut Rel, first: &mut Rel, is_sorted
         | Rel::Window { .. }
         | Rel::Project { .. }
         | Rel::Filter { .. }
+        | Rel::Barrier { .. }
         | Rel::Apply { .. } => 1,
         _ => 0,
     };
     for input in rel.inputs_mut().into_iter().take(inputs) {
-        with_stack(|| move_vectors(planner, input, first, is_sorted));
+        with_stack(|| move_vectors(planner, input, first, above));
     }
     // They are outer columns now.
     if let Rel::Project { exprs, .. } = rel {
         let moved = first.cols();
         exprs.retain(|(id, _)| !moved.contains(id));
     }
+}
+
+/// If this node runs one subquery and then the rest, it moves the subquery into `first`, and returns the rest.
+fn without_first_subquery(rel: &mut Rel, first: &mut Rel) -> Option<Rel> {
+    let Rel::Apply { input, inner, kind: ApplyUse::Lateral { outer: false, on: None } } = rel else {
+        return None;
+    };
+    let Rel::Apply { input: row, kind, .. } = &mut **input else { return None };
+    if kind.result().is_none() || !only_row(row)?.is_empty() {
+        return None;
+    }
+    **row = first.take();
+    *first = input.take();
+    Some(inner.take())
 }
 
 /// If this node adds the same vector to each row, it moves that into `first`, and returns what is left of the node.
