@@ -43,7 +43,7 @@ class SqlEndpoint:
         """Runs a statement in a new session. Returns its rows as tuples."""
         with self.connect(**options) as session:
             done = session.execute(statement.encode())
-            return done.fetchall() if done.description else []
+            return [] if done.description is None else done.fetchall()
 
     def records(self, statement: str, **options: Any) -> list[dict[str, Any]]:
         """Like `sql`, but each row is a dictionary."""
