@@ -174,6 +174,12 @@ def test_a_star_runs_in_the_scan_and_shows_true_rows(c):
     assert [node["Actual Rows"] for node in pushed[:2]] == [node["Actual Rows"] for node in plain[:2]]
 
 
+def test_a_row_with_several_matches_counts_as_read_once(c):
+    nodes = analyzed(c, "SELECT f.id, d.id FROM facts f JOIN dims d ON f.id % 2 = d.id % 2 AND d.id < 9")
+    assert in_scan(nodes) == JOIN and nodes[0]["Actual Rows"] > 6000
+    assert scan_of("facts", nodes)["Rows Read"] == 6000
+
+
 @pytest.mark.parametrize("sql", RIGHT_JOINS, ids=range(len(RIGHT_JOINS)))
 def test_a_right_join_in_the_scan_gives_the_same_rows_in_the_same_order(c, sql):
     plain, pushed = both_ways(c, lambda: c.execute(sql).fetchall())

@@ -301,7 +301,10 @@ impl ScanStream {
             ScanRows::Program(_) if is_aggregate(self.options.program.as_ref()) => 0,
             ScanRows::Program(batch) => batch.len() as u64,
         };
-        self.last_examined = self.last_examined.max(got);
+        // A join may return more rows than it has read.
+        if !self.options.program.as_deref().is_some_and(has_joins) {
+            self.last_examined = self.last_examined.max(got);
+        }
         txn.rows_read += self.last_examined;
         if let Some(left) = &mut self.rows_left {
             *left = left.saturating_sub(got);
