@@ -24,7 +24,7 @@ use crate::{BACKUP, MERGE, STANDBY, Service};
 pub const LOST_TAIL: &str = "lost commits of a primary";
 
 /// Kinds of jobs of other crates.
-const CHANGEFEED: &str = "CHANGEFEED";
+pub const CHANGEFEED: &str = "CHANGEFEED";
 const SUBSCRIPTION: &str = "SUBSCRIPTION";
 
 const NO_SCHEDULE: &str =

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use backup_files::{ChainKey, Collection, Moment};
-use base::Span;
+use base::{Span, Timestamp};
 use bytes::Bytes;
 use catalog::keys;
 use datum::error::sqlstate;
@@ -12,7 +12,7 @@ use jobs::{Action, Error, JobId, NewJob, Protection, Result, State};
 use tokio::time::Instant;
 use txn::{RetryPolicy, ScanOptions, Transaction};
 
-use super::demotion::{LOST_TAIL, changed_role};
+use super::demotion::{CHANGEFEED, LOST_TAIL, changed_role};
 use super::layers::first_layers;
 use super::notes::{Fence, Primary, is_replaced};
 use super::promotion::warning;
@@ -26,6 +26,8 @@ use crate::{STANDBY, Service};
 /// How long the statement waits for the note of a primary that has just begun, and how often it looks.
 const NOTE_WAIT: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How long it waits for the changefeeds of an old primary. One that writes files has a checkpoint each 30 s.
+const FEEDS_WAIT: Duration = Duration::from_secs(60);
 
 const NEW_CLUSTER: &str = "Follow with a new cluster.";
 
@@ -61,6 +63,7 @@ impl Service {
                 self.refuse_slots().await?;
                 let collection = self.open_source(&from, &destination, key.as_ref()).await?;
                 let source = await_source(&collection, fence.successor).await?;
+                self.await_feeds(fence.position).await?;
                 let cancelled = self.stop_jobs(true).await?;
                 warnings.extend(
                     cancelled.iter().map(|job| warning(format!("changefeed {} was canceled", job.0))),
@@ -189,6 +192,29 @@ impl Service {
             ));
         }
         Ok((fence, demoted.key))
+    }
+
+    /// Waits until the sinks of all changefeeds have the commits up to this moment. No feed of the new primary can send
+    /// them, because they have other timestamps there.
+    async fn await_feeds(&self, end: Timestamp) -> Result<()> {
+        let (node, began) = (self.node(), Instant::now());
+        loop {
+            let mut jobs = node.durable_jobs.list().await?;
+            jobs.retain(|job| job.kind == CHANGEFEED && matches!(job.state, State::Running | State::Paused));
+            if jobs.is_empty() {
+                return Ok(());
+            }
+            let feeds = node.changefeeds()?.describe(jobs).await?;
+            let Some(feed) = feeds.iter().find(|feed| feed.high_water < Some(end)) else { return Ok(()) };
+            if feed.job.state == State::Paused || began.elapsed() > FEEDS_WAIT {
+                let message = format!("changefeed {} has not sent the last commits", feed.job.id.0);
+                return Err(refused(
+                    message,
+                    "Let it catch up, or use CANCEL JOB. Then run the statement again.",
+                ));
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
     }
 
     /// A slot would miss the rows that a standby loads as blocks, and the order of all changes.

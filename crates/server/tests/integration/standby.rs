@@ -166,6 +166,26 @@ async fn sb6_a_switchover_and_the_way_back_lose_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_changefeeds_of_an_old_primary_send_its_last_commits() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (east, west) = two_sites(&folder).await;
+    let sink = "'nodelocal://self/feed?partition_format=flat' WITH min_checkpoint_frequency = '100ms'";
+    let job = east.run(&format!("CREATE CHANGEFEED FOR TABLE t INTO {sink}")).await;
+    east.run(&format!("PAUSE JOB {job}")).await;
+    east.run("INSERT INTO t (v) VALUES ('the last row')").await;
+    let demoted_at = east.demote().await;
+    west.run(&format!("ALTER CLUSTER PROMOTE INTO {WEST} WITH demoted_at = '{demoted_at}'")).await;
+
+    let follow = format!("ALTER CLUSTER FOLLOW {WEST}");
+    assert_eq!(east.error(&follow).await, "55000");
+    east.run(&format!("RESUME JOB {job}")).await;
+    east.run(&follow).await;
+    let files = std::fs::read_dir(folder.path().join("feed")).expect("the folder of the feed");
+    let mut texts = files.filter_map(|file| std::fs::read_to_string(file.ok()?.path()).ok());
+    assert!(texts.any(|text| text.contains("the last row")));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sb3_no_kind_of_write_commits_after_a_demotion() {
     let folder = tempfile::tempdir().expect("a folder");
     let east = Site::start(&folder).await;
