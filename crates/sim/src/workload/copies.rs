@@ -12,7 +12,7 @@ use crate::session::{Failure, Outcome, Rows, Session};
 
 const ACCOUNTS: u64 = 40;
 const BALANCE: u64 = 100;
-const BALANCES: &str = "SELECT id, balance FROM purses ORDER BY id";
+const BALANCES: &str = "SELECT id, balance FROM pouches ORDER BY id";
 /// A job may have to outlast the loss of its node.
 const PATIENCE: Duration = Duration::from_secs(15);
 
@@ -42,7 +42,7 @@ impl Copies {
         let (from, amount) = (rng.below(ACCOUNTS), 1 + rng.below(9));
         let to = (from + 1 + rng.below(ACCOUNTS - 1)) % ACCOUNTS;
         let sql = format!(
-            "UPDATE purses SET balance = balance + CASE id WHEN {to} THEN {amount} ELSE -{amount} END \
+            "UPDATE pouches SET balance = balance + CASE id WHEN {to} THEN {amount} ELSE -{amount} END \
              WHERE id IN ({from}, {to})"
         );
         ask(session, &sql, &[]).await.map(drop)
@@ -51,12 +51,12 @@ impl Copies {
     async fn copy(&self, beside: &Session) -> Result<(), Failure> {
         let session = beside.open_database("holdfast").await.ok_or(Failure::Silence)?.patient(PATIENCE);
         let name = format!("branch_{}", self.count.replace(self.count.get() + 1));
-        let receipt = ask(&session, "INSERT INTO purse_receipts DEFAULT VALUES RETURNING id", &[]).await?;
+        let receipt = ask(&session, "INSERT INTO pouch_receipts DEFAULT VALUES RETURNING id", &[]).await?;
         let receipt = number(&receipt)?;
         let (mut sql, mut balances) = (format!("CREATE DATABASE {name} TEMPLATE holdfast"), None);
         if session.rng.below(2) == 0 {
             let now: String = number(&ask(&session, "SELECT cluster_logical_timestamp()", &[]).await?)?;
-            let past = format!("SELECT id, balance FROM purses AS OF SYSTEM TIME {now} ORDER BY id");
+            let past = format!("SELECT id, balance FROM pouches AS OF SYSTEM TIME {now} ORDER BY id");
             balances = Some(ask(&session, &past, &[]).await?);
             sql = format!("{sql} AS OF SYSTEM TIME {now}");
         }
@@ -121,16 +121,16 @@ impl Attempt {
             return wrong(format!("the balances are {rows:?}, not {expected:?}"));
         }
         ask(&session, "SET enable_seqscan = off", &[]).await?;
-        let by_index = "SELECT id, balance FROM purses WHERE balance > -1000000000 ORDER BY balance";
+        let by_index = "SELECT id, balance FROM pouches WHERE balance > -1000000000 ORDER BY balance";
         let mut entries = ask(&session, by_index, &[]).await?;
         entries.sort_by_key(|row| row[0].parse::<u64>().ok());
         if entries != rows {
             return wrong(format!("the index has {entries:?}, and the table {rows:?}"));
         }
         for condition in [
-            format!("EXISTS (SELECT FROM purse_receipts WHERE id = {receipt})"),
-            "nextval('purse_receipts_id_seq') > (SELECT max(id) FROM purse_receipts)".to_owned(),
-            "(SELECT about FROM purse_subjects) = 'purses'::regclass".to_owned(),
+            format!("EXISTS (SELECT FROM pouch_receipts WHERE id = {receipt})"),
+            "nextval('pouch_receipts_id_seq') > (SELECT max(id) FROM pouch_receipts)".to_owned(),
+            "(SELECT about FROM pouch_subjects) = 'pouches'::regclass".to_owned(),
         ] {
             if number::<String>(&ask(&session, &format!("SELECT {condition}"), &[]).await?)? != "t" {
                 return wrong(format!("this is not true: {condition}"));
@@ -153,15 +153,15 @@ impl Workload for Copies {
     fn tables(&self) -> Vec<String> {
         let last = ACCOUNTS - 1;
         vec![
-            "CREATE TABLE IF NOT EXISTS purses (id int PRIMARY KEY, balance int NOT NULL)".to_owned(),
-            "CREATE INDEX IF NOT EXISTS purses_by_balance ON purses (balance)".to_owned(),
+            "CREATE TABLE IF NOT EXISTS pouches (id int PRIMARY KEY, balance int NOT NULL)".to_owned(),
+            "CREATE INDEX IF NOT EXISTS pouches_by_balance ON pouches (balance)".to_owned(),
             format!(
-                "INSERT INTO purses SELECT i, {BALANCE} FROM generate_series(0, {last}) i ON CONFLICT DO NOTHING"
+                "INSERT INTO pouches SELECT i, {BALANCE} FROM generate_series(0, {last}) i ON CONFLICT DO NOTHING"
             ),
-            format!("ALTER TABLE purses SPLIT AT VALUES ({})", ACCOUNTS / 2),
-            "CREATE TABLE IF NOT EXISTS purse_receipts (id serial PRIMARY KEY)".to_owned(),
-            "CREATE TABLE IF NOT EXISTS purse_subjects (about regclass PRIMARY KEY)".to_owned(),
-            "INSERT INTO purse_subjects VALUES ('purses') ON CONFLICT DO NOTHING".to_owned(),
+            format!("ALTER TABLE pouches SPLIT AT VALUES ({})", ACCOUNTS / 2),
+            "CREATE TABLE IF NOT EXISTS pouch_receipts (id serial PRIMARY KEY)".to_owned(),
+            "CREATE TABLE IF NOT EXISTS pouch_subjects (about regclass PRIMARY KEY)".to_owned(),
+            "INSERT INTO pouch_subjects VALUES ('pouches') ON CONFLICT DO NOTHING".to_owned(),
         ]
     }
 
@@ -182,7 +182,7 @@ impl Workload for Copies {
     }
 
     fn split(&self, rng: &Rng) -> String {
-        format!("ALTER TABLE purses SPLIT AT VALUES ({})", rng.below(ACCOUNTS))
+        format!("ALTER TABLE pouches SPLIT AT VALUES ({})", rng.below(ACCOUNTS))
     }
 
     fn final_statements(&self) -> Vec<String> {
