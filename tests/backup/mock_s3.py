@@ -35,6 +35,8 @@ class MockS3:
         self.fault: str | Callable[[str, str], str | None] | None = None
         # As under Object Lock.
         self.needs_checksums = False
+        # As old servers do.
+        self.ignores_conditions = False
         self.bytes_per_second: int | None = None
         # The method, the name and the headers of each request.
         self.requests: list[tuple[str, str, dict[str, str]]] = []
@@ -112,6 +114,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.command == "PUT":
             if self.mock.needs_checksums and self.headers["x-amz-checksum-sha256"] != base64.b64encode(hashlib.sha256(body).digest()).decode():
                 return error(400, "InvalidRequest")
+            must_be_new = self.headers["if-none-match"] == "*" or self.headers["x-goog-if-generation-match"] == "0"
+            if must_be_new and name in self.mock.files and not self.mock.ignores_conditions:
+                return error(412, "PreconditionFailed")
             self.mock.files[name] = body
             return 200, b"", {}
         if self.command == "DELETE":

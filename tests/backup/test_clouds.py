@@ -25,6 +25,7 @@ from backup.test_stores import TABLE, round_trip
 from harness import eventually, holdfast
 
 AZURE_KEY = base64.b64encode(b"the key of the test's account").decode()
+FOR_STANDBY = "CREATE SCHEDULE s FOR BACKUP INTO '{}' WITH standby, encryption_passphrase = 'open sesame' RECURRING '@every 1s'"
 RETENTION = b"""<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>
     <Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>"""
 
@@ -79,7 +80,7 @@ def container(tmp_path):
 
 
 def exercise(node, url, secret):
-    """A backup, a restore, a changefeed, and a schedule that deletes its old backups."""
+    """A backup, a restore, a changefeed, a schedule that deletes its old backups, and one that needs conditional writes."""
     run(node, TABLE)
     round_trip(node, node, url)
     assert holdfast("backup", "verify", url)[0] == 0
@@ -97,6 +98,8 @@ def exercise(node, url, secret):
     first = backups()[0]
     eventually(lambda: first not in backups())
     run(node, "DROP SCHEDULE s")
+    run(node, FOR_STANDBY.format("external://vault/site"))
+    run(node, "DROP SCHEDULE s")
     shown = [run(node, query) for query in ("SHOW JOBS", "SHOW EXTERNAL CONNECTIONS", "TABLE pg_stat_statements")]
     assert secret not in repr(shown) + node.log.read_text()
 
@@ -112,6 +115,14 @@ def test_a_checksum_is_sent_once_the_bucket_has_asked_for_it(start, mock_s3):
     assert plain_writes() == {True}
     mock_s3.needs_checksums = True
     assert [plain_writes(), plain_writes()] == [{True, False}, {False}]
+
+
+@pytest.mark.long
+def test_a_server_without_conditional_writes_is_refused_for_a_standby(start, mock_s3):
+    node, mock_s3.ignores_conditions = start(), True
+    refused(node, "22023", "conditional writes", FOR_STANDBY.format(mock_s3.url()))
+    mock_s3.ignores_conditions = False
+    run(node, FOR_STANDBY.format(mock_s3.url()))
 
 
 @pytest.mark.long
