@@ -2,10 +2,13 @@
 
 import math
 import random
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
 
+from features.vector_tables import check_entries
 from harness import eventually
 
 pytestmark = pytest.mark.long
@@ -129,7 +132,7 @@ def test_equal_vectors_cause_no_endless_rebuilds(start):
     assert recall(node) == 1
 
 
-@pytest.mark.parametrize("bug", ["", "TrainingKeepsLock"])
+@pytest.mark.parametrize("bug", ["", pytest.param("TrainingKeepsLock", marks=pytest.mark.debug_build)])
 def test_vx8_the_training_gives_way_to_a_statement(start, bug):
     node = start(env={**ENV, "HOLDFAST_TEST_PLANT": bug} if bug else ENV)
     create(node)
@@ -137,7 +140,7 @@ def test_vx8_the_training_gives_way_to_a_statement(start, bug):
         # The rebuild cannot end while this transaction is open.
         writer.execute("INSERT INTO items VALUES (-1, NULL)")
         put(node, range(300))
-        eventually(lambda: node.sql("SELECT FROM holdfast_jobs WHERE description LIKE 'REINDEX%' AND ended IS NULL"))
+        eventually(lambda: node.sql("SELECT 1 FROM holdfast_jobs WHERE description LIKE 'REINDEX%' AND ended IS NULL"))
         user.execute("SET lock_timeout = '5s'")
         if bug:
             with pytest.raises(psycopg.errors.LockNotAvailable):
@@ -146,6 +149,29 @@ def test_vx8_the_training_gives_way_to_a_statement(start, bug):
             user.execute("ANALYZE items")
             eventually(lambda: trainings([node], "postponed") > 0)
     await_trainings([node], 1)
+
+
+def test_writers_without_a_pause_meet_no_error_and_keep_their_entries(start):
+    node, is_done = start(env=ENV), threading.Event()
+    create(node)
+
+    def write(first):
+        with node.connect() as session:
+            while not is_done.is_set():
+                session.execute(f"INSERT INTO items SELECT id, (SELECT array_agg(sin(id * axis::float8)) FROM generate_series(1, {DIMENSIONS}) axis) "
+                                f"FROM generate_series({first}, {first + 4}) id")
+                session.execute(f"UPDATE items SET e = e + e WHERE id = {first}; DELETE FROM items WHERE id = {first + 1}")
+                first += 5
+
+    with ThreadPoolExecutor() as pool:
+        writers = [pool.submit(write, number << 24) for number in range(2)]
+        try:
+            eventually(lambda: trainings([node]) + trainings([node], "postponed") >= 2 or any(it.done() for it in writers), interval=0.1)
+        finally:
+            is_done.set()
+    assert [writer.exception() for writer in writers] == [None, None]
+    eventually(lambda: trainings([node]) > 0 and recall(node) is not None, interval=0.1)
+    check_entries(node)
 
 
 def test_only_maintainers_and_monitors_see_the_recall(cluster):

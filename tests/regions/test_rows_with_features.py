@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
+from features import vector_tables as points
 from harness import eventually, holdfast, psql
 from regions.shop import BY_ROW, IN_ALL_REGIONS, REGIONS, Client, Shop
 
@@ -233,6 +234,26 @@ def test_restricted_rows_have_no_other_replica_and_no_sampled_values(shop):
         assert eu("SELECT count(*) FROM t, earlier") == [(30 * 200,)]
     # The places of the dropped database are still at home too.
     assert sum("," not in row["replicas"] for row in shop.nodes[0].records("SHOW RANGES")) >= 10
+
+
+def test_a_vector_index_spans_the_regions_and_has_no_centres_of_restricted_rows(shop):
+    shop.nodes[0].sql(f"CREATE DATABASE atlas {IN_ALL_REGIONS}")
+    with shop.clients("atlas") as [eu, us, _]:
+        eu(f"CREATE EXTENSION vector; CREATE TABLE points {points.COLUMNS} {BY_ROW}; {points.insert()}")
+        eu(points.CREATE_INDEX)
+        us("UPDATE points SET crdb_region = (enum_range(NULL::crdb_internal_region))[id % 3 + 1] WHERE id % 7 = 0")
+        points.change(us.url)
+        assert points.cells(us.url) > 1
+        eu("BACKUP TABLE points INTO 'nodelocal://1/atlas'")
+        us("ALTER DATABASE atlas PLACEMENT RESTRICTED")
+        assert points.cells(eu.url) == 1
+        check_indexes(shop)
+        for statement, is_trained in [("REINDEX INDEX by_v", False), ("ALTER TABLE points SET LOCALITY GLOBAL", False),
+                                      ("REINDEX INDEX by_v", True), ("ALTER TABLE points SET LOCALITY REGIONAL BY TABLE", False)]:
+            eu(statement)
+            assert (points.cells(eu.url) > 1) == is_trained, statement
+        eu("DROP TABLE points")
+        assert eu.outcome("RESTORE TABLE points FROM LATEST IN 'nodelocal://1/atlas'") == "55000"
 
 
 def test_a_database_can_give_up_its_regions(shop):
