@@ -22,3 +22,11 @@ SELECT id FROM (SELECT id, k, (SELECT 6 / (k - 1)) AS b FROM o) s WHERE k = 1 OR
 SELECT id, CASE WHEN id > 1 THEN b END FROM (SELECT id, (SELECT 6 / (k - 1)) AS b FROM o) s;
 SELECT id, CASE WHEN k > 1 THEN b END FROM (SELECT id, k, 6 / (k - 1) AS b FROM o WHERE id > 1) s ORDER BY id;
 SELECT sum(n) FILTER (WHERE k < 9) FROM (SELECT k, v::int AS n FROM i) s;
+-- A comparison with an uncorrelated subquery guards a condition that can fail.
+CREATE TABLE e (z int);
+INSERT INTO e VALUES (0), (2), (5);
+SELECT q FROM (SELECT 100 / z AS q FROM e WHERE z > (SELECT min(id) FROM o)) x WHERE q > 30;
+SELECT q FROM (SELECT z, 100 / z AS q FROM e) x WHERE z > (SELECT min(id) FROM o) AND q > 30;
+SELECT z FROM e WHERE z > (SELECT min(id) FROM o) AND z < (SELECT max(id) FROM o) AND 100 / z > 30;
+SELECT z FROM e WHERE 100 / z > (SELECT max(id) * 10 FROM o) AND z <> 0;
+SELECT q FROM (SELECT z, 100 / z AS q FROM e) x WHERE q > (SELECT max(id) * 10 FROM o) AND z <> 0;

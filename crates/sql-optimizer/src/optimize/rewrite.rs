@@ -12,6 +12,7 @@ use sql_eval::Expr;
 use sql_eval::function::Comparison;
 use sql_parser::stack::with_stack;
 
+use super::failures::can_fail;
 use super::or_conditions::{factor, own_branches};
 use super::rescan::risky_columns;
 use super::{
@@ -412,12 +413,28 @@ fn is_compared(
 
 /// `WHERE at > (SELECT …)`: the subquery runs first, so that its result can bound the scan.
 fn result_first(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, conds: Vec<Expr>) -> Rel {
+    let (mut into, up) = split(conds, |_| true);
+    if let ApplyUse::Scalar(out) = &kind {
+        guards_first(&mut into, *out, &input);
+    }
     let result = Rel::Apply { input: Box::new(Rel::unit()), inner: Box::new(inner), kind };
-    let (into, up) = split(conds, |_| true);
     let result = Box::new(push(planner, result, Vec::new()));
     let inner = Box::new(push(planner, input, into));
     let kind = ApplyUse::Lateral { outer: false, on: None };
     filtered(Rel::Apply { input: result, inner, kind }, up)
+}
+
+/// Moves the plain comparisons with the result `out` of a subquery before the first condition on `input` that can fail.
+/// They may be its guards, as in `n > (SELECT …) AND 100 / n > 1`.
+fn guards_first(conds: &mut Vec<Expr>, out: ColId, input: &Rel) {
+    let mut risky = Vec::new();
+    risky_columns(input, &mut risky);
+    let reads_risky = |cond: &Expr| expr_cols(cond).iter().any(|id| risky.contains(id));
+    let Some(first) = conds.iter().position(|cond| can_fail(cond) || reads_risky(cond)) else { return };
+    let is_guard = |cond: &Expr| expr_cols(cond).contains(&out) && is_leakproof(cond) && !reads_risky(cond);
+    let (guards, others) = split(conds.split_off(first), is_guard);
+    conds.extend(guards);
+    conds.extend(others);
 }
 
 fn join(
