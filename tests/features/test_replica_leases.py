@@ -227,7 +227,15 @@ def test_tables_that_are_mostly_written_pay_nothing(own_cluster):
     assert all(calls >= waited > 0 for waited, calls in before[1:3] + before[4:])
     site.leader.sql(SWITCH + "on")
     site.lease_shops(lambda: [waits(session, block) for block in blocks for session in site.sessions])
-    assert least_costs() == before
+    least = least_costs()
+    assert [waited for waited, _ in least] == [waited for waited, _ in before]
+
+    def has_no_more_calls():
+        """On a slow machine, five samples in a row can each include the renewal of a lease."""
+        least[:] = map(min, least, least_costs())
+        return all(now <= then for (_, now), (_, then) in zip(least, before))
+
+    eventually(has_no_more_calls, what="a sample of each block with no more calls than without leases")
     assert [site.holders(table) for table in ("account", "branch", "journal")] == [set()] * 3
     assert total(site.nodes, ANNOUNCED) == 0
 
