@@ -107,7 +107,10 @@ def test_the_increment_with_the_commit_of_a_load_is_small(single, monkeypatch):
     run(node, insert)
     assert node.metrics()['holdfast_sql_private_loads_total{outcome="published"}'] == 1
     moments = range(first, int(now(node)))
-    is_loaded = lambda at: bool(run(node, f"SELECT 1 FROM t AS OF SYSTEM TIME {at} LIMIT 1"))
+
+    def is_loaded(at):
+        return bool(run(node, f"SELECT 1 FROM t AS OF SYSTEM TIME {at} LIMIT 1"))
+
     before_commit = moments[bisect.bisect_left(moments, True, key=is_loaded) - 1]
     run(node, f"BACKUP TABLE t INTO LATEST IN '{URL}' AS OF SYSTEM TIME {before_commit}")
     assert one(node, f"RESTORE TABLE t AS empty FROM LATEST IN '{URL}'").rows == 0
