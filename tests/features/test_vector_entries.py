@@ -1,5 +1,6 @@
 """The entries of a vector index in loads, beside slots, and during an upgrade."""
 
+import psycopg
 import pytest
 
 from features.vector_tables import COLUMNS, CREATE_INDEX, ROWS, cells, change, check_entries, insert
@@ -49,10 +50,18 @@ def test_an_index_stores_nothing_at_cluster_version_8_and_until_reindex_names_it
     node.sql(f"{CREATE}; {insert()}; {CREATE_INDEX}")
     node.sql("REINDEX INDEX by_v")
     assert cells(node.url()) == 0
+    # A node of 0.5.0 lacks the setting, and would refuse the logins and the calls.
+    stored = ["ALTER ROLE root SET Vector_Search = approximate", "ALTER DATABASE holdfast SET vector_search = approximate",
+              "CREATE FUNCTION one() RETURNS int LANGUAGE sql SET vector_search = exact AS 'SELECT 1'"]
+    for statement in stored:
+        with node.connect() as session, pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState):
+            session.execute(statement)
     node.stop()
     node.flags = []
     node.start()
     eventually(lambda: node.metrics()["holdfast_cluster_version"] == 9)
+    for statement in stored:
+        node.sql(statement)
     node.sql("REINDEX TABLE points")
     assert cells(node.url()) == 0
     node.sql("REINDEX INDEX CONCURRENTLY by_v")

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -158,10 +159,19 @@ impl Ddl<'_> {
                     // Checks the value as SET does.
                     Settings::default().set_default(setting, &value)?;
                     tokens::check_token(self.node, setting, Some(&value))?;
+                    self.require_known_setting(setting)?;
                     next.values.push((setting.to_owned(), value));
                 }
             }
         }
         self.put(next.id, Descriptor::Settings(Arc::new(next)))
+    }
+
+    /// 55000 if a node of 0.5.0 may still run, and lacks this setting. It would refuse each login or call that sets it.
+    pub(super) fn require_known_setting(&self, setting: &str) -> Result<()> {
+        if setting.eq_ignore_ascii_case("vector_search") {
+            self.node.require_version(Version::RELEASE_0_6, "a stored value of vector_search")?;
+        }
+        Ok(())
     }
 }

@@ -111,6 +111,7 @@ impl Ddl<'_> {
         {
             let (name, value) = setting;
             check_setting(&rights, self.node.config.secure, name, Some(value))?;
+            self.require_known_setting(name)?;
             if !matches!(name.as_str(), "role" | "session_authorization") {
                 *name = self.shared.settings().set(name, Some(value))?;
             }
