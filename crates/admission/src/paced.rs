@@ -59,6 +59,8 @@ struct Meter {
     unpaid: Duration,
     /// The part of that during which it held no permit.
     unpermitted: Duration,
+    /// When the last poll has begun. `total` lacks that poll if it has ended the work.
+    polled_at: Option<Instant>,
 }
 
 /// Ends a poll, also after a panic.
@@ -85,6 +87,7 @@ impl Meter {
             (permit.earlier, self.unpaid) = (std::mem::take(&mut self.unpermitted), Duration::ZERO);
         }
         let (began, _polling) = (Instant::now(), Polling);
+        self.polled_at = Some(began);
         POLLED_SINCE.set(Some(began));
         COMPUTED.set(self.total);
         let polled = base::long_polls::poll_of_user(|| work.poll(cx));
@@ -99,6 +102,10 @@ impl Meter {
         polled
     }
 
+    fn total_at_end(&self) -> Duration {
+        self.total + self.polled_at.map_or_default(|at| at.elapsed())
+    }
+
     fn needs_permit(&self) -> bool {
         self.total >= SMALL && self.unpaid >= SLICE
     }
@@ -106,7 +113,16 @@ impl Meter {
 
 impl Admission {
     /// Runs `work`, as small work at first. Its loops must call [`yield_point`], or yield in another way.
-    pub async fn paced<F: Future>(&self, mut work: Pin<&mut F>) -> F::Output {
+    pub fn paced<F: Future>(&self, work: Pin<&mut F>) -> impl Future<Output = F::Output> {
+        self.pace(work, false)
+    }
+
+    /// Like [`Admission::paced`], for a message of a client. If it is short, bulk work leaves room for more of its kind (A2).
+    pub fn paced_message<F: Future>(&self, work: Pin<&mut F>) -> impl Future<Output = F::Output> {
+        self.pace(work, true)
+    }
+
+    async fn pace<F: Future>(&self, mut work: Pin<&mut F>, is_message: bool) -> F::Output {
         let (mut meter, mut permit) = (Meter::default(), None);
         loop {
             let running = poll_fn(|cx| match permit.take() {
@@ -117,6 +133,9 @@ impl Admission {
                 }
             });
             if let Some(output) = running.await {
+                if is_message && let Some((permits, _)) = &self.pacing {
+                    permits.note_message(|| meter.total_at_end());
+                }
                 return output;
             }
             permit = Some(Box::pin(self.turn_in(Queue::PacedWork)).await);

@@ -15,7 +15,7 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
@@ -25,6 +25,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::checker;
+use crate::paced::SLICE;
 
 /// How often the timer fires whose delay is measured.
 const TICK: Duration = Duration::from_millis(5);
@@ -34,6 +35,11 @@ const LATE: Duration = Duration::from_millis(8);
 const VERY_LATE: Duration = Duration::from_millis(25);
 /// How long one late timer counts.
 const REMEMBERED: Duration = Duration::from_millis(250);
+/// Short statements get this many times the CPU time that they use in their sessions. The rest is for the log, the
+/// network and the kernel, and for idle time: without it they would queue.
+const ROOM: f64 = 6.0;
+/// The period over which their CPU time is measured.
+const DEMAND_PERIOD: Duration = Duration::from_millis(100);
 /// The longest rest.
 const REST_MAX: Duration = Duration::from_millis(50);
 /// How long a permit is kept for work that was called.
@@ -49,6 +55,10 @@ pub(crate) struct Permits {
     wanted: Notify,
     /// Polls of work without a share, up to [`OTHER_POLLS`]. Only a share resets it, so usually nobody writes it.
     other_polls: AtomicU32,
+    /// Whether [`Permits::watch_timers`] ticks. It changes only under the lock of `state`.
+    is_watched: AtomicBool,
+    /// The CPU time of short messages of clients in the present period. It is counted only while there is bulk work.
+    short_micros: AtomicU64,
     limit: Gauge,
     waited: Histogram,
     rests: Counter,
@@ -68,7 +78,11 @@ struct State {
     rests_until: Option<Instant>,
     /// The time of steps for which the permits have not rested yet.
     owed: Duration,
-    is_watched: bool,
+    /// When a permit was last asked for.
+    asked_at: Option<Instant>,
+    period_began: Option<Instant>,
+    /// The workers that short statements need, by the last period.
+    room: f64,
 }
 
 /// What waits for a permit.
@@ -102,6 +116,8 @@ impl Permits {
             state: Mutex::new(State { limit: workers, ..State::default() }),
             wanted: Notify::new(),
             other_polls: AtomicU32::new(OTHER_POLLS),
+            is_watched: AtomicBool::new(false),
+            short_micros: AtomicU64::new(0),
             limit,
             waited: metrics.histogram(
                 "admission_wait_seconds",
@@ -111,7 +127,7 @@ impl Permits {
             rests: metrics.counter(
                 "admission_rests_total",
                 &[],
-                "Pauses of 5 ms in all bulk work, because the process lacked CPU.",
+                "Pauses of 5 ms in all bulk work, because the process lacked CPU or short statements needed it.",
             ),
         }
     }
@@ -123,7 +139,18 @@ impl Permits {
         }
     }
 
-    /// Whether timers fire so late that the process must lack CPU.
+    /// A message of a client has been answered. Without bulk work this is one atomic load.
+    #[inline]
+    pub fn note_message(&self, computed: impl FnOnce() -> Duration) {
+        if self.is_watched.load(Ordering::Relaxed)
+            && let computed = computed()
+            && computed < SLICE
+        {
+            self.short_micros.fetch_add(computed.as_micros() as u64, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether bulk work rests: the process lacks CPU, or short statements need most of it.
     pub fn lacks_cpu(&self) -> bool {
         self.state.lock().rests_until.is_some()
     }
@@ -135,7 +162,7 @@ impl Permits {
 
     pub async fn take(self: &Arc<Self>, queue: Queue) -> Permit {
         let asked = Instant::now();
-        let ticket = self.enqueue(queue as usize);
+        let ticket = self.enqueue(queue as usize, asked);
         poll_fn(|cx| match self.state.lock().queued[ticket.queue].get_mut(&ticket.number) {
             Some(waker) => {
                 *waker = Some(cx.waker().clone());
@@ -152,13 +179,14 @@ impl Permits {
         Permit { of: Some((self.clone(), now)), earlier: Duration::ZERO }
     }
 
-    fn enqueue(&self, queue: usize) -> Ticket<'_> {
+    fn enqueue(&self, queue: usize, now: Instant) -> Ticket<'_> {
         let mut state = self.state.lock();
         let number = state.next_ticket;
         state.next_ticket += 1;
+        state.asked_at = Some(now);
         state.queued[queue].insert(number, None);
         state.call();
-        if !std::mem::replace(&mut state.is_watched, true) {
+        if !self.is_watched.swap(true, Ordering::Relaxed) {
             self.wanted.notify_one();
         }
         Ticket { permits: self, queue, number }
@@ -168,37 +196,54 @@ impl Permits {
     pub async fn watch_timers(&self) {
         loop {
             self.wanted.notified().await;
-            let mut seen = None;
             loop {
                 let due = Instant::now() + TICK;
                 tokio::time::sleep_until(due).await;
-                if !self.tick(due, &mut seen) {
+                if !self.tick(due) {
                     break;
                 }
             }
         }
     }
 
-    /// The timer that was due then has fired. `seen` is the next ticket at the last tick. Returns whether to go on.
-    fn tick(&self, due: Instant, seen: &mut Option<u64>) -> bool {
+    /// The timer that was due then has fired. Returns whether to go on.
+    fn tick(&self, due: Instant) -> bool {
         let now = Instant::now();
         let state = &mut *self.state.lock();
-        for (until, late) in [(&mut state.late_until, LATE), (&mut state.rests_until, VERY_LATE)] {
-            *until = if now - due >= late { Some(now + REMEMBERED) } else { until.filter(|at| *at > now) };
+        let period = now - *state.period_began.get_or_insert(now);
+        if period >= DEMAND_PERIOD {
+            let short = Duration::from_micros(self.short_micros.swap(0, Ordering::Relaxed));
+            state.room = ROOM * short.div_duration_f64(period);
+            state.period_began = Some(now);
+        }
+        let needs_rest = now - due >= VERY_LATE || 2.0 * state.room > self.workers as f64;
+        for (until, is_due) in
+            [(&mut state.late_until, now - due >= LATE), (&mut state.rests_until, needs_rest)]
+        {
+            *until = if is_due { Some(now + REMEMBERED) } else { until.filter(|at| *at > now) };
         }
         if state.is_resting() {
             self.rests.inc();
             state.owed = state.owed.saturating_sub((now - due + TICK) * state.limit as u32);
         }
-        state.limit = if state.late_until.is_some() { (self.workers / 2).max(1) } else { self.workers };
+        let is_pressed = state.late_until.is_some() || state.rests_until.is_some();
+        let spare = if is_pressed { 0 } else { self.workers.saturating_sub(state.room.round() as usize) };
+        state.limit = spare.max(self.workers / 2).max(1);
         self.limit.set(state.limit as i64);
         state.called.retain(|_, at| now - *at < CALL_EXPIRES);
         state.call();
         let has_work =
             state.queued.iter().any(|queue| !queue.is_empty()) || !state.called.is_empty() || state.held > 0;
-        let had_work = seen.replace(state.next_ticket) != Some(state.next_ticket);
-        state.is_watched = has_work || had_work || state.late_until.is_some();
-        state.is_watched
+        // A series of long statements has gaps, because each one begins as small work.
+        let had_work = state.asked_at.is_some_and(|at| now - at < DEMAND_PERIOD);
+        let goes_on = has_work || had_work || state.late_until.is_some();
+        if !goes_on {
+            *state = State { limit: self.workers, next_ticket: state.next_ticket, ..State::default() };
+            self.limit.set(self.workers as i64);
+            self.short_micros.store(0, Ordering::Relaxed);
+        }
+        self.is_watched.store(goes_on, Ordering::Relaxed);
+        goes_on
     }
 }
 

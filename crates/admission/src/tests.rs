@@ -89,6 +89,28 @@ async fn late_timers_halve_the_permits_and_make_them_rest() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn bulk_work_leaves_room_for_short_statements() {
+    // The permits and whether they rest, after messages that compute for `each` in every 10 ms.
+    let beside = async |workers, each| {
+        let (admission, metrics) = watched(workers);
+        for _ in 0..30 {
+            drop(admission.turn().await);
+            admission.paced_message(pin!(async { compute(each) })).await;
+            sleep(ms(10) - each).await;
+        }
+        let pressed = (gauge(&metrics, "admission_permits"), admission.busy_workers() == usize::MAX);
+        sleep(ms(500)).await;
+        assert_eq!(gauge(&metrics, "admission_permits"), workers as u64, "without bulk work");
+        pressed
+    };
+    assert_eq!(beside(2, ms(0)).await, (2, false));
+    assert_eq!(beside(2, ms(1)).await, (1, false));
+    assert_eq!(beside(2, ms(3)).await, (1, true));
+    assert_eq!(beside(16, ms(3)).await, (14, false));
+    assert_eq!(beside(2, ms(5)).await, (2, false), "these are not short");
+}
+
+#[tokio::test(start_paused = true)]
 async fn work_needs_permits_only_after_it_has_computed_for_a_while() {
     let (admission, _) = watched(1);
     let work = |slices| async move {

@@ -268,7 +268,7 @@ where
             let frame = self.next_frame().await?;
             {
                 let handling = std::pin::pin!(self.handle(frame));
-                let mut paced = std::pin::pin!(admission.paced(handling));
+                let mut paced = std::pin::pin!(admission.paced_message(handling));
                 let metered = std::future::poll_fn(|cx| shared.metered(|| paced.as_mut().poll(cx)));
                 watch(&is_abandoned, std::pin::pin!(metered)).await?;
             }
