@@ -7,6 +7,7 @@ from applications import busy, editors, embeddings, frameworks, java, libraries,
 from applications.install import CondaForge, Debian, Npm, PyPI, Source, install
 from applications.run import Run
 from applications.site import Site
+from harness import vault
 
 PG = "pg@8.23.1"
 PSYCOPG2 = "psycopg2-binary==2.9.13"
@@ -43,7 +44,7 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "hibernate": (Debian([*JDBC, "libhibernate3-java", "libjavassist-java"]), java.hibernate),
     "quartz": (Debian([*JDBC, "libquartz2-java"]), java.quartz),
     "liquibase": (Npm(["liquibase@4.28.1"]), java.liquibase),
-    "vault": (CondaForge(["vault=2.0.1"]), stores.vault),
+    "vault": (CondaForge(vault.PACKAGES), stores.vault),
     "strapi": (Npm(["@strapi/strapi@5.61.0", "@strapi/plugin-users-permissions@5.61.0", PG]), editors.strapi),
     "duckdb": (PyPI(["duckdb==1.5.5", "duckdb-extension-postgres-scanner==1.5.5"]), editors.duckdb),
     "active-record": (Debian(["ruby-activerecord", "ruby-delayed-job-active-record", "ruby-pg"]), frameworks.active_record),
