@@ -190,6 +190,20 @@ def test_a_copy_by_a_job_has_the_same_dump(start):
     assert sorted(dump(node, "branch")) == sorted(dump(node, "shop"))
 
 
+@pytest.mark.parametrize(("job_bytes", "job_count"), [(0, 1), (64 << 20, 0)])
+def test_the_size_of_an_idle_template_does_not_change_its_copy(start, job_bytes, job_count):
+    # A job took the stored bounds of sequences, so their next values skipped some.
+    node = start(env={"HOLDFAST_TEST_THRESHOLDS": f"copy.job_bytes={job_bytes}", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"})
+    with shop(node, "CREATE TABLE orders (id serial PRIMARY KEY, n int)", "CREATE SEQUENCE unused START 5",
+              "INSERT INTO orders (n) SELECT generate_series(1, 1000)"):
+        pass
+    eventually(lambda: node.sql("SELECT FROM pg_stat_activity WHERE datname = 'shop'") == [])
+    node.sql(COPY)
+    assert len(jobs(node)) == job_count
+    with node.connect(dbname="branch") as copy:
+        assert copy.execute("SELECT count(*), nextval('orders_id_seq'), nextval('unused') FROM orders").fetchall() == [(1000, 1001, 5)]
+
+
 KINDS = """
 CREATE EXTENSION vector;
 CREATE TABLE docs (id int PRIMARY KEY, body text, about regclass) WITH (distribution_column = 'id', shard_count = 4);

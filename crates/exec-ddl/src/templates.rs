@@ -24,7 +24,7 @@ use super::database_options::with_options;
 base::threshold! {
     /// Whether a job copies a template that is large or has other sessions.
     BY_JOB: bool = true, Switch "copy.by_job", pinned false..=true;
-    /// The size from which a job copies a template without sessions. The sequences of its copy may skip values.
+    /// The size from which a job copies a template without sessions.
     JOB_BYTES_MIN: u64 = 64 << 20, Bytes "copy.job_bytes", pinned 0..=64 << 20;
 }
 

@@ -146,12 +146,25 @@ pub fn template_at(node: &Node, template: DescriptorId, at: Timestamp) -> BoxFut
     Box::pin(async move {
         let then = node.catalog_at(at).await?;
         let mut source = source_of(&then, template)?;
-        let sequences = source.catalog.descriptors().filter_map(|(id, _)| then.sequence_by_id(id));
-        let wanted: Vec<Key> = sequences.map(|sequence| keys::sequence(sequence.counter)).collect();
-        let bounds = node.coordinator.read_at(at).await?.get(&wanted, None).await?;
+        let sequences: Vec<_> =
+            source.catalog.descriptors().filter_map(|(id, _)| then.sequence_by_id(id)).collect();
+        let wanted: Vec<Key> = sequences.iter().map(|sequence| keys::sequence(sequence.counter)).collect();
+        let mut txn = node.coordinator.read_at(at).await?;
+        let mut states = txn.get(&wanted, None).await?;
+        // A stored bound is ahead of the last value. While no bound has changed since, the present values lie between
+        // those of that moment and the bounds. So the copy of an idle template skips none.
+        if !wanted.is_empty() && !txn.is_any_written_above(&wanted, at).await? {
+            let mut present = Vec::new();
+            for found in sequences {
+                present.push(Some(sequence::encode(node.sequences.state(found).await?)));
+            }
+            if !txn.is_any_written_above(&wanted, at).await? {
+                states = present;
+            }
+        }
         source
             .system_keys
-            .extend(wanted.into_iter().zip(bounds).filter_map(|(key, bound)| Some((key, bound?))));
+            .extend(wanted.into_iter().zip(states).filter_map(|(key, state)| Some((key, state?))));
         Ok(source)
     })
 }
