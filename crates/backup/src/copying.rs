@@ -86,13 +86,10 @@ impl Worker for CopyWorker {
 
     fn revert<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<()>> {
         attempt(async move {
-            let Some(Checkpoint::Reserved(plan)) = job.checkpoint().map(|bytes| decode(bytes)).transpose()?
-            else {
-                return Ok(());
-            };
-            let saver = job.saver();
-            let within = within(move |txn, _: &()| saver.save_in(txn, encode(&Checkpoint::Abandoned)));
-            Ok(restore::abandon(self.0.node(), &plan, &within).await?)
+            match job.checkpoint().map(|bytes| decode(bytes)).transpose()? {
+                Some(Checkpoint::Reserved(plan)) => self.0.abandon(job, &plan, encode(&Checkpoint::Abandoned)).await,
+                _ => Ok(()),
+            }
         })
     }
 }

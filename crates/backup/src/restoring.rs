@@ -91,13 +91,10 @@ impl Worker for RestoreWorker {
 
     fn revert<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<()>> {
         attempt(async move {
-            let Some(Checkpoint::Reserved(plan)) = job.checkpoint().map(|bytes| decode(bytes)).transpose()?
-            else {
-                return Ok(());
-            };
-            let saver = job.saver();
-            let within = within(move |txn, _: &()| saver.save_in(txn, encode(&Checkpoint::Abandoned)));
-            Ok(restore::abandon(self.0.node(), &plan, &within).await?)
+            match job.checkpoint().map(|bytes| decode(bytes)).transpose()? {
+                Some(Checkpoint::Reserved(plan)) => self.0.abandon(job, &plan, encode(&Checkpoint::Abandoned)).await,
+                _ => Ok(()),
+            }
         })
     }
 }
@@ -121,6 +118,13 @@ where
 }
 
 impl Service {
+    /// Gives up the storage of a restore or a copy, and saves this checkpoint in the same transaction.
+    pub(crate) async fn abandon(&self, job: &Run, plan: &Plan, checkpoint: Bytes) -> Result<()> {
+        let saver = job.saver();
+        let within = within(move |txn, _: &()| saver.save_in(txn, checkpoint.clone()));
+        Ok(restore::abandon(self.node(), plan, &within).await?)
+    }
+
     async fn input(&self, job: JobId, details: &Details) -> Result<Shared<Input>> {
         let load = async {
             let collection = self.collection(&details.location, Keyring::of_key(details.key.clone()))?;
