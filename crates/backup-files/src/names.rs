@@ -5,6 +5,7 @@
 //!   PROBE                                      tests the store for a standby
 //!   manifests/<chain>/<end>-<tag>.full
 //!   manifests/<chain>/<end>-<tag>-<start>.inc
+//!   manifests/<chain>/<end>-<tag>.full.expiring   retention is deleting the layers before that full backup
 //!   data/<chain>/<end>-<tag>/<file>
 //! ```
 
@@ -17,6 +18,7 @@ pub(crate) const LATEST: &str = "LATEST";
 pub(crate) const PROBE: &str = "PROBE";
 pub(crate) const MANIFESTS: &str = "manifests";
 pub(crate) const DATA: &str = "data";
+const EXPIRING: &str = ".expiring";
 
 /// A full backup or an increment.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -89,6 +91,21 @@ impl LayerName {
         let start = parts.next().and_then(timestamp);
         let layer = LayerName { chain: chain.to_owned(), end, start, tag };
         (layer.manifest() == name && start.is_none_or(|start| start < end)).then_some(layer)
+    }
+
+    /// The name of the empty file that exists while retention deletes the layers before this full backup.
+    pub(crate) fn expiry_mark(&self) -> String {
+        self.manifest() + EXPIRING
+    }
+
+    /// The inverse of [`LayerName::expiry_mark`].
+    pub(crate) fn of_expiry_mark(name: &str) -> Option<LayerName> {
+        LayerName::of_manifest(name.strip_suffix(EXPIRING)?)
+    }
+
+    /// Whether retention deletes `other` when this is the oldest full backup that it keeps.
+    pub(crate) fn outdates(&self, other: &LayerName) -> bool {
+        self.owner() == other.owner() && other.end <= self.end && other != self
     }
 
     /// For a file in the folder of a layer: the chain and the end of that layer, and the folder.

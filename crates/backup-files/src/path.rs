@@ -17,6 +17,8 @@ const SHOWN_MAX: usize = 4;
 pub struct Listing {
     /// By chain and end. Of two with one end, a full backup comes first.
     pub(crate) layers: Vec<LayerName>,
+    /// The full backups before which retention has begun to delete, and has not finished.
+    pub(crate) expiring_before: Vec<LayerName>,
     /// Files among the manifests that have no name of a manifest.
     pub(crate) strays: Vec<String>,
 }
@@ -36,9 +38,12 @@ impl Listing {
     pub(crate) fn new(names: impl Iterator<Item = String>) -> Listing {
         let mut listing = Listing::default();
         for name in names {
-            match LayerName::of_manifest(&name) {
-                Some(layer) => listing.layers.push(layer),
-                None => listing.strays.push(name),
+            if let Some(layer) = LayerName::of_manifest(&name) {
+                listing.layers.push(layer);
+            } else if let Some(kept) = LayerName::of_expiry_mark(&name) {
+                listing.expiring_before.push(kept);
+            } else {
+                listing.strays.push(name);
             }
         }
         listing.layers.sort();

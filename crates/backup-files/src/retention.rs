@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use base::Timestamp;
+use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::collection::{Collection, REQUESTS_AT_ONCE};
@@ -30,15 +31,23 @@ impl Collection {
         let fulls =
             own().filter(|layer| layer.is_full() && layer.end <= horizon && !unchecked.contains(&layer.end));
         let Some(kept) = fulls.max_by_key(|layer| layer.end) else { return Ok(0) };
-        let expired: Vec<&LayerName> =
-            own().filter(|layer| layer.end <= kept.end && *layer != kept).collect();
+        let expired: Vec<&LayerName> = own().filter(|layer| kept.outdates(layer)).collect();
         if expired.iter().any(|layer| in_use.contains(layer)) {
             return Ok(0);
+        }
+        let is_done = |full: &&LayerName| *full == kept || kept.outdates(full);
+        let mut marks: BTreeSet<String> =
+            listing.expiring_before.iter().filter(is_done).map(LayerName::expiry_mark).collect();
+        if !expired.is_empty() {
+            // Without it, a deletion that is interrupted would look like lost manifests.
+            self.store.put(&kept.expiry_mark(), Bytes::new()).await?;
+            marks.insert(kept.expiry_mark());
         }
         // One by one and the newest first, so that each increment that is left still has its predecessor.
         for layer in expired.iter().rev() {
             self.store.delete(&layer.manifest()).await?;
         }
+        self.delete(marks.into_iter().collect()).await?;
         let kept_folder = kept.folder();
         let is_expired = |name: &String| {
             LayerName::of_data(name).is_some_and(|(chain, end, folder)| {

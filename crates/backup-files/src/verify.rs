@@ -159,7 +159,8 @@ impl Check<'_> {
             self.note::<()>(Err(gap_before(&layer.manifest)))?;
         }
         for other in layer.manifest.follows.iter().filter(|other| other.end > oldest_full) {
-            if listing.layers.binary_search(other).is_err() && !listing.has_longer(other) {
+            let is_expired = listing.expiring_before.iter().any(|kept| kept.outdates(other));
+            if listing.layers.binary_search(other).is_err() && !listing.has_longer(other) && !is_expired {
                 self.note::<()>(Err(Error::Missing(other.manifest())))?;
             }
         }

@@ -92,7 +92,9 @@ impl Worker for RestoreWorker {
     fn revert<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<()>> {
         attempt(async move {
             match job.checkpoint().map(|bytes| decode(bytes)).transpose()? {
-                Some(Checkpoint::Reserved(plan)) => self.0.abandon(job, &plan, encode(&Checkpoint::Abandoned)).await,
+                Some(Checkpoint::Reserved(plan)) => {
+                    self.0.abandon(job, &plan, encode(&Checkpoint::Abandoned)).await
+                }
                 _ => Ok(()),
             }
         })
