@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -10,7 +9,7 @@ use exec_state::basics::error::denied;
 use exec_state::node::tokens;
 use exec_state::session::limits::LimitKind;
 use exec_state::session::setting_rights::{check_setting, ignores_change};
-use exec_state::session::settings::{Settings, is_for_superusers};
+use exec_state::session::settings::{Settings, definition, is_for_superusers};
 use sql::statement::{AlterDatabase, NameChange};
 
 use super::Ddl;
@@ -167,11 +166,11 @@ impl Ddl<'_> {
         self.put(next.id, Descriptor::Settings(Arc::new(next)))
     }
 
-    /// 55000 if a node of 0.5.0 may still run, and lacks this setting. It would refuse each login or call that sets it.
+    /// 55000 if a node that lacks this setting may still run. It would refuse each login or call that sets it.
     pub(super) fn require_known_setting(&self, setting: &str) -> Result<()> {
-        if setting.eq_ignore_ascii_case("vector_search") {
-            self.node.require_version(Version::RELEASE_0_6, "a stored value of vector_search")?;
-        }
-        Ok(())
+        let Some(definition) = definition(setting) else { return Ok(()) };
+        self.node.require_version(definition.first_version, definition.name).map_err(|error| {
+            error.detail("Until then only SET and the options of a connection can give it a value.")
+        })
     }
 }

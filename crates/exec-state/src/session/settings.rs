@@ -13,6 +13,7 @@ use std::sync::Arc;
 use base::Timestamp;
 use base::map::{HashMap, HashSet};
 use base::trace::TraceParent;
+use base::version::Version;
 use catalog::Compatibility;
 use datum::builtin::tid::TidNumbers;
 use datum::charset::Encoding;
@@ -67,11 +68,18 @@ pub struct Definition {
     pub description: &'static str,
     /// The unit in pg_settings, if the kind does not say it.
     unit: Option<&'static units::Units>,
+    /// The first cluster version at which each node knows it. Only from then on may a value be stored.
+    pub first_version: Version,
 }
 
 impl Definition {
     const fn in_unit(self, unit: &'static units::Units) -> Definition {
         Definition { unit: Some(unit), ..self }
+    }
+
+    /// Marks a setting that the last release lacks.
+    const fn since(self, first_version: Version) -> Definition {
+        Definition { first_version, ..self }
     }
 
     /// The unit of its number in pg_settings.
@@ -107,11 +115,27 @@ impl Definition {
 }
 
 const fn s(name: &'static str, default: &'static str, kind: Kind, description: &'static str) -> Definition {
-    Definition { name, default, kind, reported: false, description, unit: None }
+    Definition {
+        name,
+        default,
+        kind,
+        reported: false,
+        description,
+        unit: None,
+        first_version: Version::OLDEST,
+    }
 }
 
 const fn r(name: &'static str, default: &'static str, kind: Kind, description: &'static str) -> Definition {
-    Definition { name, default, kind, reported: true, description, unit: None }
+    Definition {
+        name,
+        default,
+        kind,
+        reported: true,
+        description,
+        unit: None,
+        first_version: Version::OLDEST,
+    }
 }
 
 /// The setting that says whether transactions run at the level that they ask for.
@@ -306,7 +330,7 @@ static DEFINITIONS: &[Definition] = &[
     s("vacuum_cost_delay", "0", Kind::Millis(0), "Accepted and ignored."),
     s("vacuum_cost_limit", "200", Kind::Int(1, 10_000), "Accepted and ignored."),
     s("vacuum_freeze_min_age", "50000000", Kind::Int(0, 1_000_000_000), "Accepted and ignored."),
-    s("vector_search", "approximate", Kind::Enum(&["approximate", "exhaustive", "exact"]), "Whether a search reads a part of its vector index, all of it, or the table instead."),
+    s("vector_search", "approximate", Kind::Enum(&["approximate", "exhaustive", "exact"]), "Whether a search reads a part of its vector index, all of it, or the table instead.").since(Version::RELEASE_0_6),
     s("wal_level", "logical", Kind::Fixed, "Logical replication is always available."),
     s("wal_segment_size", "16MB", Kind::Fixed, "Shown for compatibility.").in_unit(&units::BYTES),
     s("wal_sender_timeout", "1min", Kind::Millis(0), "Sets the time after which a replication stream ends whose client is silent."),
@@ -1072,6 +1096,14 @@ mod tests {
         }
         settings.set("work_mem", None).expect("reset");
         assert_eq!(settings.get("work_mem").as_deref(), Some("4MB"));
+    }
+
+    /// A node refuses each login and call with a stored setting that it does not know.
+    #[test]
+    fn a_setting_that_the_last_release_lacks_names_its_first_version() {
+        let all = definitions().iter().copied().chain(without_effect::OBSOLETE);
+        let released = all.filter(|d| d.first_version == Version::OLDEST).count();
+        assert_eq!(released, 304, "add `.since(VERSION)` to the definition of a new setting");
     }
 
     #[test]

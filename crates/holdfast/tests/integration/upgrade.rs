@@ -49,6 +49,18 @@ async fn new_features_wait_until_no_node_holds_the_version() {
     assert_eq!(error.code(), &SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "{error}");
     assert!(error.message().ends_with(" needs cluster version 9, and the cluster has version 8"), "{error}");
     assert!(error.hint().is_some_and(|hint| hint.contains("holdfast node status")));
+    let store_setting = [
+        "ALTER ROLE ALL SET Vector_Search = exact",
+        "CREATE FUNCTION one() RETURNS int LANGUAGE sql SET vector_search = exact AS 'SELECT 1'",
+    ];
+    for sql in store_setting {
+        let error = client.batch_execute(sql).await.expect_err("an older node lacks the setting");
+        assert_eq!(error.code(), Some(&SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE), "{error}");
+    }
+    client
+        .batch_execute("SET vector_search = exact; ALTER ROLE ALL SET work_mem = '4MB'")
+        .await
+        .expect("known");
 
     // A node that is away may come back with an older binary.
     cluster.drain(2);
@@ -60,6 +72,7 @@ async fn new_features_wait_until_no_node_holds_the_version() {
     cluster.restart(2);
     (0..4).for_each(|node| wait_for_status(&cluster, node, "cluster version 9"));
     client.batch_execute(NEW_STATEMENT).await.expect("a table");
+    client.batch_execute(&store_setting.join("; ")).await.expect("all nodes know the setting");
 
     // The version is durable, and the option does not lower it.
     (0..4).for_each(|node| cluster.kill(node));
