@@ -48,6 +48,8 @@ pub enum Ended {
     Quiet,
     /// The client gets this error.
     Refused(Error),
+    /// The same, but it is not counted or audited: that has been done, or the client has only asked how to log in.
+    Dismissed(Error),
 }
 
 impl From<Error> for Ended {
@@ -86,7 +88,7 @@ pub async fn run(gateway: &Gateway, stream: Stream, peer: String) -> Option<Auth
             opened = wire.log_in(gateway, peer) => opened,
             () = gateway.drained() => Err(Ended::Refused(no_new_sessions())),
         };
-        if let Err(Ended::Refused(error)) = &opened {
+        if let Err(Ended::Refused(error) | Ended::Dismissed(error)) = &opened {
             wire.refuse(error).await;
         }
         opened.ok()

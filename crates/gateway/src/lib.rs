@@ -17,14 +17,17 @@ mod routine;
 mod sink;
 mod startup;
 mod text;
+mod token_login;
 mod watched;
 mod wire;
 
 use std::sync::Arc;
 
+use access_tokens::Issuers;
 use base::env::{Socket, Stream};
 use datum::error::sqlstate;
 use futures::future::BoxFuture;
+use outbound::Dialer;
 use parking_lot::Mutex;
 use security::{Pending, Security, Throttle};
 use tokio_util::sync::CancellationToken;
@@ -72,6 +75,7 @@ pub struct Gateway {
     registry: Registry,
     pending: Pending,
     throttle: Throttle,
+    issuers: Issuers,
     /// Logins of the console hash one password at a time, so that they cannot occupy all processors.
     hashing: Arc<tokio::sync::Semaphore>,
     drain: CancellationToken,
@@ -87,6 +91,8 @@ impl Gateway {
         let registry = Registry::new(node.coordinator.node(), config.connections_max, rng);
         // Without authentication, only the sockets limit how many clients can connect at the same moment.
         let pending = if config.security.is_some() { Pending::default() } else { Pending::new(usize::MAX) };
+        // The allowed destinations limit statements. Issuers are the operator's own choice.
+        let issuers = Issuers::new(Dialer { allowed: None, ..node.dialer() }, &node.metrics);
         Gateway {
             node,
             config,
@@ -94,6 +100,7 @@ impl Gateway {
             registry,
             pending,
             throttle: Throttle::default(),
+            issuers,
             hashing: Arc::new(tokio::sync::Semaphore::new(1)),
             drain: CancellationToken::new(),
             terminate: Mutex::default(),

@@ -3,10 +3,13 @@
 //! The first rule that matches decides. Without one, the client is refused. What Holdfast cannot do is an error when
 //! the file is read, because a rule that is skipped could let a client in.
 
+mod token_rule;
+
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 
+pub use self::token_rule::{KeySource, TokenRule, discovery_url};
 use crate::{Error, Result};
 
 /// TLS is required. A certificate for the role is enough; without one, the client needs the password.
@@ -34,7 +37,7 @@ pub struct Rule {
 }
 
 /// How a client authenticates.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Method {
     /// Not at all.
     Trust,
@@ -48,6 +51,10 @@ pub enum Method {
     Cert,
     /// With such a certificate if it has one, else with SCRAM-SHA-256.
     CertPassword,
+    /// With a token, by the SASL mechanism OAUTHBEARER.
+    OAuth(TokenRule),
+    /// With a token in place of its password.
+    Jwt(TokenRule),
 }
 
 /// The option `clientcert`.
@@ -89,6 +96,21 @@ impl Word {
     }
 }
 
+impl Rule {
+    /// Which tokens it accepts, if its method has one.
+    pub fn token(&self) -> Option<&TokenRule> {
+        match &self.method {
+            Method::OAuth(token) | Method::Jwt(token) => Some(token),
+            _ => None,
+        }
+    }
+
+    /// Whether it has the name of this role, and not only a group of it.
+    pub fn lists_by_name(&self, role: &str) -> bool {
+        self.users.iter().any(|word| word.text == role && !word.keyword().starts_with('+'))
+    }
+}
+
 impl Default for Rules {
     fn default() -> Rules {
         Rules::parse(DEFAULT).expect("the default rules are valid")
@@ -114,6 +136,11 @@ impl Rules {
             return Err(Error("there are no rules of the types host, hostssl or hostnossl".to_owned()));
         }
         Ok(Rules(rules))
+    }
+
+    /// The options of all rules whose method has a token.
+    pub fn token_rules(&self) -> impl Iterator<Item = &TokenRule> {
+        self.0.iter().filter_map(Rule::token)
     }
 
     /// The rule for a client.
@@ -208,7 +235,17 @@ fn rule(line: usize, fields: Vec<Vec<Word>>) -> std::result::Result<Option<Rule>
             format!("`{address}` is not `all` or an address such as 10.0.0.0/8; host names are not supported")
         })?]),
     };
-    let method = match single(next("method")?).as_str() {
+    let method = single(next("method")?);
+    let mut certificate = ClientCertificate::Optional;
+    let mut options = Vec::new();
+    for option in fields.flatten() {
+        match option.text.as_str() {
+            "clientcert=verify-ca" => certificate = ClientCertificate::Trusted,
+            "clientcert=verify-full" => certificate = ClientCertificate::ForRole,
+            _ => options.push(option.text),
+        }
+    }
+    let method = match method.as_str() {
         "trust" => Method::Trust,
         "reject" => Method::Reject,
         // For a password that is stored for SCRAM, PostgreSQL's md5 means SCRAM too.
@@ -216,24 +253,30 @@ fn rule(line: usize, fields: Vec<Vec<Word>>) -> std::result::Result<Option<Rule>
         "password" => Method::Password,
         "cert" => Method::Cert,
         "cert-password" => Method::CertPassword,
+        "oauth" => Method::OAuth(TokenRule::parse(&std::mem::take(&mut options), true)?),
+        "jwt" => Method::Jwt(TokenRule::parse(&std::mem::take(&mut options), false)?),
         other => {
             return Err(format!(
-                "the method `{other}` is not supported; use scram-sha-256, cert, cert-password, password, trust or reject"
+                "the method `{other}` is not supported; use scram-sha-256, cert, cert-password, oauth, jwt, password, trust or reject"
             ));
         }
     };
-    let mut certificate = ClientCertificate::Optional;
-    for option in fields.flatten() {
-        certificate = match option.text.as_str() {
-            "clientcert=verify-ca" => ClientCertificate::Trusted,
-            "clientcert=verify-full" => ClientCertificate::ForRole,
-            other => return Err(format!("the option `{other}` is not supported")),
-        };
+    if let Some(other) = options.first() {
+        return Err(format!("the option `{other}` is not supported"));
     }
     if encrypted != Some(true) && (method == Method::Cert || certificate != ClientCertificate::Optional) {
         return Err("a certificate can be required only in a rule of the type hostssl".to_owned());
     }
-    Ok(Some(Rule { line, encrypted, databases, users, addresses, method, certificate }))
+    let rule = Rule { line, encrypted, databases, users, addresses, method, certificate };
+    // LG3: whoever reads a token can log in with it.
+    if rule.token().is_some() && encrypted != Some(true) {
+        return Err("a token is accepted only in a rule of the type hostssl".to_owned());
+    }
+    // LG2: the operator chooses the roles, and not the issuer.
+    if rule.token().is_some() && rule.users.iter().any(|word| word.keyword() == "all") {
+        return Err("a rule with a token must list roles or +groups, not `all`".to_owned());
+    }
+    Ok(Some(rule))
 }
 
 #[cfg(test)]
@@ -285,6 +328,46 @@ mod tests {
         ] {
             let error = Rules::parse(text).expect_err(text).to_string();
             assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_rule_with_a_token_has_its_options() {
+        let line = r#"hostssl all ann,+staff all oauth issuer=https://a/ audience=db scope="x y" clientcert=verify-ca"#;
+        let Rules(rules) = Rules::parse(line).expect("valid");
+        let expected = TokenRule {
+            issuer: "https://a/".to_owned(),
+            audience: "db".to_owned(),
+            scope: "x y".to_owned(),
+            token_scope: "x y".to_owned(),
+            claim: "sub".to_owned(),
+            keys: KeySource::Issuer("https://a/".to_owned()),
+        };
+        assert_eq!(rules[0].method, Method::OAuth(expected));
+        assert_eq!(rules[0].certificate, ClientCertificate::Trusted);
+        assert_eq!(["ann", "staff", "+staff"].map(|role| rules[0].lists_by_name(role)), [true, false, false]);
+    }
+
+    #[test]
+    fn lg2_lg3_a_rule_with_a_token_needs_tls_a_list_of_roles_and_its_options() {
+        let valid = r#"hostssl all ann all jwt issuer=https://a audience=db scope="""#;
+        assert_eq!(Rules::parse(valid).expect("valid").token_rules().count(), 1);
+        for (old, new, expected) in [
+            ("hostssl", "host", "only in a rule of the type hostssl"),
+            ("ann", "ann,all", "must list roles or +groups"),
+            ("audience=db", "", "`audience` is missing"),
+            ("audience=db", "audience=", "`audience` is empty"),
+            ("scope=", "claim=name", "`scope` is missing"),
+            ("jwt", "jwt audience=other", "`audience` is given twice"),
+            ("https:", "http:", "`issuer` must be an https:// URL"),
+            ("//a", "//a/.well-known/openid-configuration", "without /.well-known/"),
+            ("jwt", "jwt keys=http://a", "`keys` must be"),
+            ("jwt", "jwt token_scope=a", "only the method oauth"),
+            ("jwt", "oauth map=names", "the option `map=names`"),
+            ("jwt", "password", "the option `issuer=https://a`"),
+        ] {
+            let error = Rules::parse(&valid.replace(old, new)).expect_err(new).to_string();
+            assert!(error.contains(expected), "{new}: {error}");
         }
     }
 

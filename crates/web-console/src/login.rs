@@ -100,6 +100,10 @@ fn page(
     error: Option<&str>,
     (user, database): (&str, &str),
 ) -> Response {
+    let advice = match console.parts.gateway.token_bytes_max() {
+        Some(_) => "Use a SQL role. With single sign-on, paste your token as the password.",
+        None => "Use a SQL role that has a password.",
+    };
     let content = html!(
         r#"{}<form method="post" action="{}">
 <label>Role<input name="user" value="{}" autocomplete="username" autocapitalize="none" required autofocus></label>
@@ -110,7 +114,7 @@ fn page(
         query.link("/login"),
         user,
         database,
-        layout::note("Use a SQL role that has a password. Members of pg_monitor see the whole cluster.")
+        layout::note(format!("{advice} Members of pg_monitor see the whole cluster."))
     );
     let frame = Frame { page: None, user: None, sql: &console.parts.sql, time: Fields::default() };
     (status, frame.around(&content)).into_response()
@@ -145,7 +149,11 @@ pub async fn log_in(
 
 async fn check(console: &Console, query: &Fields, peer: String, request: Request) -> Response {
     let (request, body) = request.into_parts();
-    let Ok(body) = axum::body::to_bytes(body, BODY_BYTES_MAX).await else {
+    let bytes_max = BODY_BYTES_MAX + console.parts.gateway.token_bytes_max().unwrap_or(0);
+    let body = axum::body::to_bytes(body, bytes_max).await;
+    // Only a token may use the further room, because the names go into logs.
+    let is_short = |form: &Fields| form.get("user").len() + form.get("database").len() <= BODY_BYTES_MAX;
+    let Some(form) = body.ok().map(|body| Fields::parse(&body)).filter(is_short) else {
         return page(
             console,
             query,
@@ -154,7 +162,6 @@ async fn check(console: &Console, query: &Fields, peer: String, request: Request
             ("", DATABASE),
         );
     };
-    let form = Fields::parse(&body);
     let user = form.get("user");
     let database = Some(form.get("database")).filter(|name| !name.is_empty()).unwrap_or(DATABASE);
     let startup = Startup {

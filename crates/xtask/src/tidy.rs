@@ -42,6 +42,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("history", 3),
     ("sql-eval", 3),
     ("outbound", 4),
+    ("access-tokens", 5),
     ("bucket-client", 5),
     ("import", 4),
     ("catalog", 4),
@@ -155,6 +156,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("sqlparser", &["import"]),
     ("rustls", &["security"]),
     ("hyper", &["outbound"]),
+    ("jsonwebtoken", &["access-tokens"]),
     ("object_store", &["bucket-client"]),
     ("icu_collator", &["collation"]),
 ];

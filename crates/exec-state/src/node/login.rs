@@ -26,6 +26,10 @@ pub struct Credentials {
     pub roles: Vec<String>,
     /// The role is a superuser.
     pub is_superuser: bool,
+    /// The role is a superuser, or a member of one.
+    pub reaches_superuser: bool,
+    /// The id of the role, if it exists. A new role of the same name has another one.
+    pub role_id: Option<DescriptorId>,
     /// For [`Startup::catalog`].
     pub catalog: LoginCatalog,
 }
@@ -78,15 +82,21 @@ impl Node {
                 password: None,
                 roles: Vec::new(),
                 is_superuser: false,
+                reaches_superuser: false,
+                role_id: None,
                 catalog: LoginCatalog(catalog),
             };
         };
         let password = role.password.as_deref().filter(|_| !self.has_expired(role)).and_then(Verifier::parse);
-        let roles = catalog.roles_of(role.id, DescriptorId(0), false).into_iter();
+        let roles = catalog.roles_of(role.id, DescriptorId(0), false);
         Credentials {
             password,
             is_superuser: role.superuser,
-            roles: roles.filter_map(|id| Some(catalog.role_by_id(id)?.name.clone())).collect(),
+            reaches_superuser: roles
+                .iter()
+                .any(|id| catalog.role_by_id(*id).is_some_and(|role| role.superuser)),
+            role_id: Some(role.id),
+            roles: roles.into_iter().filter_map(|id| Some(catalog.role_by_id(id)?.name.clone())).collect(),
             catalog: LoginCatalog(catalog),
         }
     }

@@ -29,6 +29,8 @@ pub struct Record<'a> {
     pub session: Option<i32>,
     /// The role that logged in.
     pub user: &'a str,
+    /// The method and the identity of its authentication, if it has proved one.
+    pub system_user: Option<&'a str>,
     /// The current user.
     pub role: &'a str,
     pub database: &'a str,
@@ -51,6 +53,7 @@ impl Node {
             "node": self.coordinator.node().0,
             "session": record.session,
             "user": record.user,
+            "system_user": record.system_user,
             "role": record.role,
             "database": record.database,
             "peer": record.peer,
@@ -111,6 +114,7 @@ impl Node {
             self.audit(&Record {
                 session: outcome.ok().filter(|pid| *pid != 0),
                 user,
+                system_user: startup.system_user.as_deref(),
                 role: user,
                 database,
                 peer,

@@ -163,7 +163,7 @@ pub struct ClientConnection {
     /// It is a replication connection.
     pub(crate) is_replication: bool,
     /// The value of `SYSTEM_USER`.
-    pub(crate) system_user: Option<String>,
+    pub system_user: Option<String>,
 }
 
 /// What `currval` and `lastval` return.

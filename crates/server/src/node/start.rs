@@ -933,6 +933,10 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         self.health.add_gauges(health::node_gauges(&status, &self.engines, &gateway, &memory, &self.metrics));
         self.health.add_gauges(health::session_gauges(&node));
         self.gateway.get_or_init(|| Arc::downgrade(&gateway));
+        if self.config.security.is_some() {
+            let gateway = gateway.clone();
+            self.spawn_until_stop("keys of issuers", async move { gateway.keep_issuer_keys().await });
+        }
         let pages = (self.pages)(pages::Parts {
             sql: node.clone(),
             gateway: gateway.clone(),

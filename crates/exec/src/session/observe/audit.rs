@@ -251,6 +251,7 @@ impl Session {
         self.node.audit(&Record {
             session: Some(shared.pid),
             user: &shared.login.session.name,
+            system_user: shared.connection.system_user.as_deref(),
             role: &identity.current().name,
             database: &shared.database_name,
             peer: &shared.connection.peer,
