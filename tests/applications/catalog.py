@@ -3,7 +3,7 @@
 import pathlib
 from collections.abc import Callable
 
-from applications import busy, editors, embeddings, frameworks, java, libraries, networks, operations, pipelines, servers, services, stores
+from applications import backends, busy, editors, embeddings, frameworks, java, libraries, networks, operations, pipelines, servers, services, stores
 from applications.install import CondaForge, Debian, Npm, PyPI, Source, install
 from applications.run import Run
 from applications.site import Site
@@ -56,6 +56,12 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "pgloader": (Debian(["pgloader"]), busy.pgloader),
     "mediawiki": (Debian(["mediawiki", "php-cli", "php-pgsql"]), busy.mediawiki),
     "procrastinate": (PyPI(["procrastinate==3.10.0", "psycopg[binary]==3.3.9"]), busy.procrastinate),
+    "postgraphile": (Npm(["postgraphile@5.3.0"]), backends.postgraphile),
+    "payload": (Npm(["payload@3.97.0", "@payloadcms/db-postgres@3.97.0"]), backends.payload),
+    "medusa": (Npm(["@medusajs/medusa@2.25.11", "@medusajs/framework@2.25.11", "@medusajs/cli@2.25.11"]), backends.medusa),
+    "better-auth": (Npm(["better-auth@1.7.33", PG]), backends.better_auth),
+    "dbos": (PyPI(["dbos==3.9.0"]), backends.dbos),
+    "kinto": (PyPI(["kinto[postgresql]==26.6.2"]), backends.kinto),
 }
 
 # What an administrator must do for an application, on PostgreSQL too. A superuser runs these statements in its database.
