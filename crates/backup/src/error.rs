@@ -2,11 +2,9 @@
 
 use backup_files::Error as FileError;
 use datum::error::sqlstate;
+pub use datum::error::sqlstate::UNDEFINED_FILE;
 use external_storage::Error as StoreError;
 use jobs::Error;
-
-/// PostgreSQL's `undefined_file`.
-pub const UNDEFINED_FILE: &str = "58P01";
 
 const VERIFY: &str = "`holdfast backup verify URL` lists all damaged files. An earlier moment may be whole.";
 

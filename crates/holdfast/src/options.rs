@@ -135,8 +135,8 @@ pub struct StartOptions {
     /// changes [default: 7d].
     #[arg(long, env = "HOLDFAST_DATA_KEY_LIFETIME", value_name = "DURATION")]
     pub data_key_lifetime: Option<String>,
-    /// Directory for backups: nodelocal://ID/PATH is PATH below this directory of the node with that id. Created if it does
-    /// not exist [default: none].
+    /// Directory for backups, and for the files of COPY FROM: nodelocal://ID/PATH is PATH below this directory of the node
+    /// with that id. Created if it does not exist [default: none].
     #[arg(long, env = "HOLDFAST_EXTERNAL_IO_DIR", value_name = "DIR")]
     pub external_io_dir: Option<PathBuf>,
     /// Where subscriptions and changefeeds may connect: names, *.DOMAIN, addresses, networks such as 10.0.0.0/8, or *

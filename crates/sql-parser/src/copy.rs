@@ -17,6 +17,7 @@ impl Parser<'_> {
             query: None,
             from: false,
             file: None,
+            is_program: false,
             options: Vec::new(),
             filter: None,
             pos,
@@ -49,7 +50,8 @@ impl Parser<'_> {
                 self.expect(K::TO)?;
             }
         }
-        if self.eat(K::PROGRAM) || self.is_string() {
+        copy.is_program = self.eat(K::PROGRAM);
+        if copy.is_program || self.is_string() {
             copy.file = Some(self.string()?);
         } else if !(self.eat(K::STDIN) || self.eat(K::STDOUT)) {
             return Err(self.error());

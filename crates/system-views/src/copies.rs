@@ -38,6 +38,8 @@ pub enum CopyKind {
     ToClient,
     /// The first copy of a subscription.
     FromPublisher,
+    /// COPY FROM a file of the node, since cluster version 9.
+    FromFile,
 }
 
 /// What a COPY has done.
@@ -60,6 +62,7 @@ fn progress(ctx: &VirtualContext<'_>) -> Result<Batch> {
             CopyKind::FromClient => ("COPY FROM", "PIPE"),
             CopyKind::ToClient => ("COPY TO", "PIPE"),
             CopyKind::FromPublisher => ("COPY FROM", "CALLBACK"),
+            CopyKind::FromFile => ("COPY FROM", "FILE"),
         };
         let details = [
             ("relid", Datum::Oid(copy.table)),

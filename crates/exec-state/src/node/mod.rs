@@ -91,6 +91,8 @@ pub struct NodeConfig {
     pub session_bytes_max: u64,
     /// Directory for sorts that do not fit in memory.
     pub temp_dir: PathBuf,
+    /// `--external-io-dir`, without links: the only directory whose files COPY may read.
+    pub external_io_dir: Option<PathBuf>,
     /// How often a transaction is retried after a conflict before the client gets an error. 0: never.
     pub attempts_max: u32,
     /// Memory for what a retry of a transaction needs: statements, parameters, COPY data. A transaction that needs
@@ -129,6 +131,7 @@ impl Default for NodeConfig {
         NodeConfig {
             session_bytes_max: 512 << 20,
             temp_dir: std::env::temp_dir().join("holdfast"),
+            external_io_dir: None,
             attempts_max: 32,
             replay_bytes_max: 8 << 20,
             replay_time_max: Duration::from_secs(30),

@@ -1,4 +1,4 @@
-//! COPY … FROM STDIN: inserts batches of rows.
+//! COPY … FROM: inserts batches of rows.
 
 use std::sync::Arc;
 
@@ -24,13 +24,13 @@ use crate::session::{Output, Session, cancellable};
 /// The maximum number of characters of a line or value in a message.
 pub(super) const SHOWN_MAX: usize = 100;
 
-/// A COPY FROM STDIN under way.
+/// A COPY FROM under way.
 pub(crate) struct CopyIn {
     copy: Arc<Copy>,
     lines: Box<Lines>,
     state: StatementState,
     triggers: KnownTriggers,
-    rows: u64,
+    pub(super) rows: u64,
     progress: CopyProgress,
     /// With `ON_ERROR ignore`.
     skipped: Option<SkippedLines>,
@@ -55,37 +55,45 @@ impl Session {
         simple: bool,
         output: &mut Output<'_, '_>,
     ) -> Result<()> {
-        let CopyWhat::From { table, columns, .. } = &copy.what else { return Ok(()) };
+        let begun = self.begin_copy(copy, CopyKind::FromClient, simple)?;
+        let (binary, count) = (begun.copy.options.format == CopyFormat::Binary, begun.lines.names.len());
+        self.set_copy(begun);
+        output.sink.copy_in(binary, count).map_err(client_gone)?;
+        output.sink.flush().await.map_err(client_gone)
+    }
+
+    /// A COPY FROM that has no data yet.
+    pub(super) fn begin_copy(&mut self, copy: Box<Copy>, kind: CopyKind, simple: bool) -> Result<CopyIn> {
+        let CopyWhat::From { table, columns, .. } = &copy.what else {
+            return Err(Error::internal("COPY TO takes no data"));
+        };
         let names: Vec<String> = columns.iter().map(|c| table.columns[*c].name.clone()).collect();
         let types: Vec<ColumnType> = columns.iter().map(|c| table.columns[*c].ty).collect();
         let deadline = self.statement_deadline();
         let state = self.statement_state(Arc::from([]))?;
         let encoding = encoding_of(&copy.options, self.shared());
         let (_, node) = self.parts()?;
-        let progress = CopyProgress::begin(node, &state.session.shared, copy.table, CopyKind::FromClient);
-        let binary = copy.options.format == CopyFormat::Binary;
-        let count = columns.len();
+        let progress = CopyProgress::begin(node, &state.session.shared, copy.table, kind);
         let skipped = copy.options.skipping.map(SkippedLines::new);
         let copy: Arc<Copy> = Arc::from(copy);
         let lines = Box::new(Lines::new(copy.clone(), names, types, encoding));
-        self.set_copy(CopyIn {
-            copy,
-            lines,
-            state,
-            triggers: None,
-            rows: 0,
-            progress,
-            skipped,
-            deadline,
-            simple,
-        });
-        output.sink.copy_in(binary, count).map_err(client_gone)?;
-        output.sink.flush().await.map_err(client_gone)
+        Ok(CopyIn { copy, lines, state, triggers: None, rows: 0, progress, skipped, deadline, simple })
     }
 
     /// Processes data (`None`: the end). Returns the number of rows so far. At the end and after an error the copy is
     /// dropped.
-    pub(crate) async fn copy_step(&mut self, mut copy: CopyIn, data: Option<Bytes>) -> Result<u64> {
+    pub(crate) async fn copy_step(&mut self, copy: CopyIn, data: Option<Bytes>) -> Result<u64> {
+        let is_last = data.is_none();
+        let copy = self.feed_copy(copy, data).await?;
+        let rows = copy.rows;
+        if !is_last {
+            self.set_copy(copy);
+        }
+        Ok(rows)
+    }
+
+    /// Inserts the lines that the data complete (`None`: all that are left).
+    pub(super) async fn feed_copy(&mut self, mut copy: CopyIn, data: Option<Bytes>) -> Result<CopyIn> {
         let (cancel, deadline) = (self.shared().cancel.clone(), copy.deadline);
         let last = data.is_none();
         let memory = self.memory.clone();
@@ -149,13 +157,10 @@ impl Session {
             Ok(lines)
         };
         copy.lines = cancellable(&cancel, deadline, work).await?;
-        let rows = copy.rows;
         if last {
             self.parts()?.0.last_copy = Some(Box::new(copy.progress.status()));
-        } else {
-            self.set_copy(copy);
         }
-        Ok(rows)
+        Ok(copy)
     }
 }
 

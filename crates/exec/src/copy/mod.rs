@@ -1,5 +1,6 @@
 //! COPY: rows from and to the client in PostgreSQL's text, CSV and binary formats.
 
+mod file;
 pub(crate) mod from;
 mod lines;
 pub(crate) mod reader;

@@ -377,6 +377,9 @@ impl<'a> Frame<'a> {
         let refused = |message: String| Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
         let tag = planned.kind.command_tag().trim_end_matches(" 0");
         match &planned.bound.statement {
+            Some(Statement::Copy(copy)) if copy.file.is_some() => {
+                return refused("COPY from a file in a function is not supported".to_owned());
+            }
             Some(Statement::Copy(_)) => {
                 return refused("cannot COPY to/from client in a function".to_owned());
             }

@@ -27,6 +27,11 @@ pub(super) fn check(statement: &Statement, uses: &Uses, rights: &Rights) -> Resu
             operator(system::READ_ALL_STATS, "pg_read_all_stats", "show ranges")?;
         }
         Statement::ShowZone(_) => operator(system::READ_ALL_SETTINGS, "pg_read_all_settings", "show zones")?,
+        // The directory also has the backups.
+        Statement::Copy(copy) if copy.file.is_some() && !user.unrestricted => {
+            return Err(denied("must be superuser to COPY from a file")
+                .hint("Anyone can COPY from stdin, as psql's \\copy command does."));
+        }
         Statement::SplitAt { .. } | Statement::Unsplit { .. } if !user.unrestricted => {
             return Err(denied("must be superuser to change ranges"));
         }

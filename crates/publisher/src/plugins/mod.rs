@@ -16,9 +16,8 @@ use std::sync::Arc;
 
 use change_streams::{Event, Lsn};
 use datum::charset::Encoding;
+use datum::error::sqlstate::UNDEFINED_FILE;
 use datum::{Error, FormatSettings, Result};
-
-const UNDEFINED_FILE: &str = "58P01";
 
 /// One XLogData, or one row of the SQL functions.
 pub(crate) struct Output {

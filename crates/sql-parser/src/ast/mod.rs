@@ -387,6 +387,8 @@ pub struct Copy {
     pub from: bool,
     /// A file or program rather than STDIN/STDOUT.
     pub file: Option<String>,
+    /// PROGRAM: `file` is a command.
+    pub is_program: bool,
     /// Options: name, values, where.
     pub options: Vec<(String, CopyValue, Pos)>,
     /// WHERE

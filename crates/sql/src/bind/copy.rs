@@ -19,12 +19,9 @@ use crate::statement::{Copy, CopyFormat, CopyOptions, CopyWhat, Statement};
 
 impl Binder<'_> {
     pub(super) fn copy(&mut self, copy: &ast::Copy) -> Result<Bound> {
-        if let Some(file) = &copy.file {
-            return Err(Error::new(
-                sqlstate::FEATURE_NOT_SUPPORTED,
-                format!("COPY to or from \"{file}\" on the server is not supported"),
-            )
-            .hint("Use STDIN or STDOUT, or psql's \\copy command."));
+        if copy.is_program || (copy.file.is_some() && !copy.from) {
+            let what = if copy.is_program { "COPY with a program" } else { "COPY to a file on the server" };
+            return Err(Error::unsupported(what).hint("Use STDIN or STDOUT, or psql's \\copy command."));
         }
         let Some(name) = &copy.table else {
             let (options, _) = copy_options(copy, &[])?;
@@ -172,7 +169,8 @@ impl Binder<'_> {
         };
         let id = table.id;
         let what = CopyWhat::From { table, columns, row, checks, filter };
-        Ok(Bound::Complete(Statement::Copy(Box::new(Copy { what, table: Some(id), options }))))
+        let file = copy.file.clone();
+        Ok(Bound::Complete(Statement::Copy(Box::new(Copy { what, table: Some(id), options, file }))))
     }
 
     /// Makes each copied column of a row take its default where the line has the marker of [`CopyOptions::default`].
@@ -198,7 +196,7 @@ impl Binder<'_> {
 
 fn copy_to(query: BoundQuery, table: Option<catalog::DescriptorId>, options: CopyOptions) -> Bound {
     Bound::query(query, move |plan| {
-        Statement::Copy(Box::new(Copy { what: CopyWhat::To(plan), table, options }))
+        Statement::Copy(Box::new(Copy { what: CopyWhat::To(plan), table, options, file: None }))
     })
 }
 

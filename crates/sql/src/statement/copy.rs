@@ -16,14 +16,16 @@ pub struct Copy {
     pub table: Option<catalog::DescriptorId>,
     /// Options.
     pub options: CopyOptions,
+    /// The file of the node that COPY FROM reads in place of the client's data.
+    pub file: Option<String>,
 }
 
-/// Direction and subject of COPY. Files and programs on the server are refused by the binder (0A000).
+/// Direction and subject of COPY. The binder refuses programs, and COPY to a file (0A000).
 #[derive(Clone, Debug)]
 pub enum CopyWhat {
     /// COPY table TO STDOUT, COPY (query) TO STDOUT: rows of this.
     To(Query),
-    /// COPY table FROM STDIN.
+    /// COPY table FROM STDIN, or from a file.
     From {
         /// Into.
         table: Arc<TableDescriptor>,

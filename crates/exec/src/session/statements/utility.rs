@@ -238,10 +238,16 @@ impl Session {
                         let count = self.copy_to(query, copy, portal.params.clone(), output).await?;
                         done(format!("COPY {count}"))
                     }
-                    CopyWhat::From { .. } => {
-                        self.copy_from(copy.clone(), run.describe, output).await?;
-                        Ok(Completion::CopyIn)
-                    }
+                    CopyWhat::From { .. } => match &copy.file {
+                        Some(file) => {
+                            let count = Box::pin(self.copy_from_file(copy.clone(), file)).await?;
+                            done(format!("COPY {count}"))
+                        }
+                        None => {
+                            self.copy_from(copy.clone(), run.describe, output).await?;
+                            Ok(Completion::CopyIn)
+                        }
+                    },
                 },
                 Statement::Call(call) => match self.call_procedure(call, portal.params.clone()).await? {
                     Some(row) => give(portal, bound, row, tag),
