@@ -69,7 +69,7 @@ impl SessionLocks {
     }
 
     /// Whether the session holds any lock.
-    pub(super) fn holds_any(&self) -> bool {
+    pub fn holds_any(&self) -> bool {
         self.held_if_used().is_some_and(|held| !held.counts.is_empty())
     }
 

@@ -75,6 +75,7 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
         session.close().await;
         return refuse(&mut sink, &error).await;
     }
+    session.serve_client();
     greet(&mut sink, &session, &entry);
     let framer = Framer::new(gateway.config.statement_bytes_max);
     let (cancel, shared, wire) = (session.cancel_handle(), session.shared().clone(), sink.wire.clone());

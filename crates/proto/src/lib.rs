@@ -5,6 +5,7 @@
 
 mod batch;
 mod block;
+mod closed_report;
 mod deferred;
 pub mod error;
 mod export;
@@ -27,6 +28,7 @@ pub mod wire;
 
 pub use batch::{BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, row_keys};
 pub use block::{Block, BlockBuilder, Chunk, ChunkEntries};
+pub use closed_report::ClosedReport;
 pub use deferred::{CommitRecord, DeferredCommitRequest, DeferredUpdate};
 pub use error::KvError;
 pub use export::{ExportPosition, ExportRequest, ExportResponse, ExportedVersion, ShardFilter};

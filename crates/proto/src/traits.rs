@@ -8,6 +8,7 @@ use base::{GroupId, Key, NodeId, RangeId, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};
 
 use crate::batch::{BatchRequest, BatchResponse};
+use crate::closed_report::ClosedReport;
 use crate::error::KvError;
 use crate::forward::{ForwardOutcome, ForwardedCommit};
 use crate::kv::{LockStrength, ReadOptions, Request, Response};
@@ -85,9 +86,18 @@ pub trait KvSender: Send + Sync + 'static {
         false
     }
 
-    /// Whether the cluster has regions, and this node cannot reach a quorum of the range of a key. It waits for no far node.
+    /// Whether this node cannot reach a quorum of the range of a key. It waits for no node that is out of reach.
     fn is_cut_off<'a>(&'a self, _key: &'a Key) -> BoxFuture<'a, bool> {
         Box::pin(std::future::ready(false))
+    }
+
+    /// For a node that is cut off: [`ClosedReport::common_ts`] of all replicas that it reaches, and of the range of `key`.
+    fn closed_within_reach<'a>(
+        &'a self,
+        _key: &'a Key,
+        _at_least: Timestamp,
+    ) -> BoxFuture<'a, Option<Timestamp>> {
+        Box::pin(std::future::ready(None))
     }
 
     /// Answers as much of a batch as is possible at once, in any number of ranges.
@@ -211,6 +221,11 @@ pub trait RangeSender: Send + Sync + 'static {
     /// Sends a forwarded commit to another node.
     fn forward_to(&self, _node: NodeId, _commit: ForwardedCommit) -> BoxFuture<'_, ForwardOutcome> {
         Box::pin(std::future::ready(ForwardOutcome::Declined))
+    }
+
+    /// What the replicas of this node and of all nodes that answer can serve without their leaseholders.
+    fn report_closed(&self) -> BoxFuture<'_, ClosedReport> {
+        Box::pin(std::future::ready(ClosedReport::default()))
     }
 
     /// [`RangeSender::closed_here`] of any node. `None` also if it does not answer.

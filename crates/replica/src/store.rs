@@ -872,13 +872,36 @@ impl Store {
                 return Ok(None);
             }
             // Take the snapshot after the closed timestamps: it contains every intent at or below them.
-            let snapshot = self.0.shared.engines.data.snapshot();
-            let undecided = snapshot.and_then(|s| Reader::new(s).intents_in(span, None, INTENTS_MAX));
-            for (_, intent) in undecided.map_err(|e| e.into_kv(GroupId(0)))? {
-                newest = newest.min(intent.prepare_ts.prev());
-            }
+            newest = self.below_intents(span)?.into_iter().fold(newest, Timestamp::min);
         }
         Ok(Some(newest).filter(|ts| *ts != Timestamp::MAX))
+    }
+
+    /// What each replica of this node can serve without its leaseholder.
+    ///
+    /// # Errors
+    /// If an engine cannot be read.
+    pub fn report_closed(&self) -> Result<proto::ClosedReport, KvError> {
+        let (mut closed, mut below_intents) = (BTreeSet::new(), BTreeSet::new());
+        for range in self.descriptors_in(&Span::all())? {
+            let closed_ts = self.0.get(range.id).map_or(Timestamp::ZERO, |replica| replica.closed_ts());
+            if closed_ts > Timestamp::ZERO {
+                closed.insert((range.id, closed_ts));
+                below_intents.extend(self.below_intents(&range.span)?);
+            }
+        }
+        Ok(proto::ClosedReport {
+            closed: closed.into_iter().collect(),
+            below_intents: below_intents.into_iter().collect(),
+        })
+    }
+
+    /// For each intent in a span, the last timestamp at which a read passes it.
+    fn below_intents(&self, span: &Span) -> Result<Vec<Timestamp>, KvError> {
+        let snapshot = self.0.shared.engines.data.snapshot();
+        let undecided = snapshot.and_then(|s| Reader::new(s).intents_in(span, None, INTENTS_MAX));
+        let undecided = undecided.map_err(|e| e.into_kv(GroupId(0)))?;
+        Ok(undecided.into_iter().map(|(_, intent)| intent.prepare_ts.prev()).collect())
     }
 
     /// This node cannot reach `node` any more.

@@ -1,6 +1,7 @@
 //! [`Router`]: splits requests by range, finds leaseholders, joins answers.
 
 mod batch;
+mod cut_off;
 mod far_waits;
 mod forward;
 mod marks;
@@ -53,6 +54,7 @@ struct Inner {
     given_up: GivenUp,
     /// The ranges that were just looked up for a replica in this region.
     refreshed: parking_lot::Mutex<HashMap<GroupId, tokio::time::Instant>>,
+    last_report: cut_off::LastReport,
     /// See [`KvSender::is_spread`].
     is_spread: AtomicBool,
 }
@@ -82,6 +84,7 @@ impl Router {
             env,
             given_up,
             refreshed: Default::default(),
+            last_report: Default::default(),
             is_spread,
         }))
     }
@@ -535,6 +538,10 @@ impl Router {
                     self.0.given_up.remember(&why);
                     return Err(KvError::Unavailable { range: range.id, why });
                 }
+                // No replica within reach can serve it, and none will catch up without a quorum.
+                if any_replica && let Some(why) = Box::pin(self.is_given_up(range)).await {
+                    return Err(KvError::Unavailable { range: range.id, why });
+                }
                 if waited >= settings.search_max {
                     let why =
                         format!("no leaseholder was found within {:.1} s", settings.search_max.as_secs_f64());
@@ -775,6 +782,14 @@ impl KvSender for Router {
 
     fn is_cut_off<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, bool> {
         Box::pin(self.lacks_quorum(key))
+    }
+
+    fn closed_within_reach<'a>(
+        &'a self,
+        key: &'a Key,
+        at_least: Timestamp,
+    ) -> BoxFuture<'a, Option<Timestamp>> {
+        Box::pin(self.closed_in_reach(key, at_least))
     }
 
     fn read_batch(&self, batch: BatchRequest) -> BoxFuture<'_, BatchResponse> {

@@ -40,6 +40,8 @@ pub struct Running {
     pub ready: Box<dyn Fn() -> Result<(), String> + Send + Sync>,
     /// Whether it lacks at most the other regions.
     pub ready_in_region: Box<dyn Fn() -> bool + Send + Sync>,
+    /// Whether it lacks at most the other nodes.
+    pub ready_alone: Box<dyn Fn() -> bool + Send + Sync>,
     /// Renders the series that come and go, which the registry cannot have.
     pub series: Box<dyn Fn() -> String + Send + Sync>,
     /// Answers all other paths.
@@ -107,10 +109,15 @@ impl Health {
         if self.draining.is_cancelled() { Err("the node is draining".to_owned()) } else { (running.ready)() }
     }
 
-    /// What is enough for `/readyz?scope=region`.
-    fn is_ready_in_region(&self) -> bool {
+    /// What is enough for `/readyz` with this query.
+    fn is_ready_in_scope(&self, query: &str) -> bool {
+        let is_ready = |running: &Running| match query {
+            "scope=region" => (running.ready_in_region)(),
+            "scope=node" => (running.ready_alone)(),
+            _ => false,
+        };
         !self.draining.is_cancelled()
-            && self.running.get().is_some_and(|running| (running.alive)() && (running.ready_in_region)())
+            && self.running.get().is_some_and(|running| (running.alive)() && is_ready(running))
     }
 }
 
@@ -201,7 +208,7 @@ async fn startupz(State(health): State<Arc<Health>>) -> Response {
 
 /// The scope is a parameter, so that a probe with it also works with releases that do not know it.
 async fn readyz(State(health): State<Arc<Health>>, uri: Uri) -> Response {
-    if uri.query() == Some("scope=region") && health.is_ready_in_region() {
+    if uri.query().is_some_and(|query| health.is_ready_in_scope(query)) {
         return report("ready", Ok(()));
     }
     report("ready", health.ready().map_err(|why| format!("not ready: {why}")))

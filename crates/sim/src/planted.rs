@@ -14,6 +14,10 @@ const KEY_SCANS: &str =
 #[cfg(debug_assertions)]
 const VECTORS: &str = "--faults hand-over --workloads vectors --latency 2";
 
+/// Options for the bugs of reads at a node that is cut off.
+#[cfg(debug_assertions)]
+const CUT_OFF: &str = "--faults ambush --workloads cut-off-served --nodes 3 --latency 2 --max-offset 250";
+
 /// The name of each bug, options that make the simulator find it soon, and a function that activates it.
 #[cfg(debug_assertions)]
 const BUGS: &[(&str, &str, fn())] = &[
@@ -669,6 +673,12 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("gateway-keeps-spare", "--faults hand-over --workloads sequence-order --latency 2", || {
         exec(exec::planted::Bug::GatewayKeepsSpare)
     }),
+    ("stale-at-catalog-time", CUT_OFF, || exec(exec::planted::Bug::StaleAtCatalogTime)),
+    ("stale-beyond-limit", CUT_OFF, || exec(exec::planted::Bug::StaleBeyondLimit)),
+    ("stale-ignores-token", CUT_OFF, || exec(exec::planted::Bug::StaleIgnoresToken)),
+    ("stale-warns-once", CUT_OFF, || exec(exec::planted::Bug::StaleWarnsOnce)),
+    ("stale-takes-lock", CUT_OFF, || exec(exec::planted::Bug::StaleTakesLock)),
+    ("stale-with-quorum", CUT_OFF, || exec(exec::planted::Bug::StaleWithQuorum)),
     ("skip-recheck", "--workloads levels", || exec(exec::planted::Bug::SkipRecheck)),
     (
         "ignore-lost-lock",

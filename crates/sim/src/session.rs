@@ -1,6 +1,7 @@
 //! [`Session`]: a client's connection to a node. Adds all statements and results to the journal.
 
 use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -16,6 +17,9 @@ use crate::time;
 
 /// How long a client waits for an answer. Its node may have lost power.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Most clients never take their notices.
+const NOTICES_MAX: usize = 8;
 
 /// The host of the clients.
 pub const CLIENTS: Host = NODES.len();
@@ -73,6 +77,8 @@ pub struct Session {
     detail: RefCell<String>,
     /// The payloads of the notifications that have arrived.
     notifications: Rc<RefCell<Vec<String>>>,
+    /// The messages of the last notices and warnings.
+    notices: Rc<RefCell<VecDeque<String>>>,
 }
 
 impl Session {
@@ -132,11 +138,16 @@ impl Session {
             config.user(user).dbname(database);
             let (connection, mut socket) = config.connect_raw(stream, NoTls).await.ok()?;
             let notifications: Rc<RefCell<Vec<String>>> = Rc::default();
-            let arrived = notifications.clone();
+            let notices: Rc<RefCell<VecDeque<String>>> = Rc::default();
+            let (arrived, told) = (notifications.clone(), notices.clone());
             let driving = async move {
                 while let Some(Ok(message)) = std::future::poll_fn(|cx| socket.poll_message(cx)).await {
                     if let AsyncMessage::Notification(notification) = message {
                         arrived.borrow_mut().push(notification.payload().to_owned());
+                    } else if let AsyncMessage::Notice(notice) = message {
+                        let mut told = told.borrow_mut();
+                        told.push_front(notice.message().to_owned());
+                        told.truncate(NOTICES_MAX);
                     }
                 }
             };
@@ -152,6 +163,7 @@ impl Session {
                 journal,
                 detail: RefCell::default(),
                 notifications,
+                notices,
             })
         };
         timeout(ANSWER_TIMEOUT, connecting).await.ok()?
@@ -185,6 +197,11 @@ impl Session {
     /// The payloads of the notifications since the last call.
     pub fn take_notifications(&self) -> Vec<String> {
         self.notifications.take()
+    }
+
+    /// The messages of the last notices and warnings since the last call.
+    pub fn take_notices(&self) -> VecDeque<String> {
+        self.notices.take()
     }
 
     /// Runs a statement.

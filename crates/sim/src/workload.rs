@@ -15,6 +15,7 @@ mod commutative;
 mod copies;
 mod count;
 mod counter;
+mod cut_off;
 mod ddl;
 mod ddl_objects;
 mod deadlocks;
@@ -170,6 +171,9 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("copies", |_| false, || Box::new(copies::Copies::default())),
     // It needs the fault `ambush`, so it runs only if it is named.
     ("stranded", |_| false, || Box::new(stranded::Stranded::default())),
+    // The same. The second one is right only with three nodes, and without other faults.
+    ("cut-off", |_| false, || Box::new(cut_off::CutOff::new("tide", false))),
+    ("cut-off-served", |_| false, || Box::new(cut_off::CutOff::new("served_tide", true))),
 ];
 
 /// The workloads of release 0.2.0, in their order then.

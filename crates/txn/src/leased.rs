@@ -142,6 +142,10 @@ impl LeasedKey {
         if let Some(value) = self.value_at(read_ts) {
             return Some(value);
         }
+        // CO7: no lease can be had, and a read of the past needs none.
+        if self.coordinator.sender.is_cut_off(&self.key).await {
+            return None;
+        }
         let _one = self.asking.lock().await;
         let known = self.value_at(read_ts);
         if known.is_some() || self.state.read().pauses() {

@@ -107,6 +107,18 @@ base::planted_bugs! {
     TokenNotAwaited,
     /// Against G2: the follower reads of a session stay at their usual time, although that is before its token.
     FollowerIgnoresToken,
+    /// Against CO1: a stale transaction reads at the closed timestamp of the catalog, whatever the other replicas have.
+    StaleAtCatalogTime,
+    /// Against CO2: a node that is cut off serves a snapshot of any age.
+    StaleBeyondLimit,
+    /// Against CO2: a stale snapshot may lie before the session's token.
+    StaleIgnoresToken,
+    /// Against CO3: only the first statement of a stale transaction has a warning.
+    StaleWarnsOnce,
+    /// Against CO4: a stale transaction can take an advisory lock.
+    StaleTakesLock,
+    /// Against CO5: a node serves stale snapshots although it has a quorum.
+    StaleWithQuorum,
     /// Against G3: holdfast_once only looks for the entry of its key.
     OnceWithoutClaim,
     /// Against G3: holdfast_outcome answers "not committed", and leaves the key open.

@@ -27,7 +27,7 @@ pub(crate) fn to_numeric(at: Timestamp) -> Datum {
 }
 
 /// The same as text.
-pub(crate) fn to_decimal(at: Timestamp) -> String {
+pub fn to_decimal(at: Timestamp) -> String {
     format!("{}.{:010}", at.wall, at.logical)
 }
 

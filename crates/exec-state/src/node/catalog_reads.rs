@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{Key, Timestamp};
+use base::{Key, Span, Timestamp};
 use catalog::Snapshot;
 use datum::Result;
 use datum::error::sqlstate;
@@ -49,15 +49,32 @@ impl Node {
         Box::pin(async move {
             let is_cut_off = self.coordinator.sender().is_cut_off(&catalog::keys::catalog_version()).await;
             if is_cut_off && self.catalog.latest().version > 0 {
-                return Ok(self.catalog.latest());
+                return Ok(self.last_closed_catalog().await);
             }
             match self.load_catalog().await {
                 Err(error) if error.code() == sqlstate::CANNOT_CONNECT_NOW => {
-                    Some(self.catalog.latest()).filter(|known| known.version > 0).ok_or(error)
+                    Some(self.last_closed_catalog().await).filter(|known| known.version > 0).ok_or(error)
                 }
                 found => found,
             }
         })
+    }
+
+    /// CO6: the newest catalog that the node can have without a quorum. An idle node has loaded none for a long time, but
+    /// its replicas have got each change.
+    async fn last_closed_catalog(&self) -> Arc<Snapshot> {
+        let (sender, version) = (self.coordinator.sender(), catalog::keys::catalog_version());
+        let spans = [Span::point(version.clone()), catalog::keys::descriptors()];
+        let closed_ts = match sender.closed_over(&spans, Timestamp::ZERO).await {
+            Some(closed_ts) => Some(closed_ts),
+            None => sender.closed_within_reach(&version, Timestamp::MAX).await,
+        };
+        if let Some(closed_ts) = closed_ts
+            && let Err(error) = self.catalog_at(closed_ts).await
+        {
+            tracing::debug!(%error, "cannot read the catalog at its closed timestamp");
+        }
+        self.catalog.latest()
     }
 
     /// Keeps the node's latest catalog recent, also if all of its sessions only read the past.

@@ -271,6 +271,8 @@ pub struct Counters {
     pub errors: Counter,
     pub retries: Counter,
     pub conflicts_shown: Counter,
+    /// Statements that were answered from a stale snapshot, because the node was cut off.
+    pub stale_reads: Counter,
     pub seconds: Histogram,
 }
 
@@ -323,6 +325,11 @@ impl Node {
                 "sql_conflicts_shown_total",
                 &[],
                 "Serialization failures and deadlocks that were returned to clients.",
+            ),
+            stale_reads: registry.counter(
+                "sql_stale_reads_total",
+                &[],
+                "Statements that read a stale snapshot because the node was cut off.",
             ),
             seconds: registry.histogram("sql_statement_seconds", &[], "Duration of statements."),
             replays: ReplayCounters::new(registry),

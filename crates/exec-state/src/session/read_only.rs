@@ -27,6 +27,14 @@ pub fn refused_on_standby() -> Error {
     Error::new(sqlstate::READ_ONLY_SQL_TRANSACTION, "cannot write, because this cluster is a standby")
 }
 
+/// CO4: the error 57P03 for a write or a lock in a transaction that began while its node was cut off.
+pub fn refused_on_stale_snapshot() -> Error {
+    let message = "cannot write or lock in a transaction that began at a node that is cut off";
+    Error::new(sqlstate::CANNOT_CONNECT_NOW, message)
+        .detail("The transaction reads a stale snapshot, as cut_off_max_staleness allows.")
+        .hint("Run the transaction again at a node that has a quorum.")
+}
+
 /// The error for READ WRITE on a standby, as in PostgreSQL.
 pub fn never_on_standby() -> Error {
     Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "cannot set transaction read-write mode during recovery")

@@ -143,6 +143,8 @@ pub const ISOLATION_LEVELS: &str = "isolation_levels";
 /// The setting that shows the session's token. [`Settings`] does not hold its value, so a
 /// commit keeps the plans, and a rollback keeps the value.
 pub const LAST_COMMIT: &str = "last_commit_timestamp";
+/// The setting that lets a node that is cut off serve reads.
+pub const CUT_OFF_MAX_STALENESS: &str = "cut_off_max_staleness";
 /// The setting that has a causality token.
 pub(crate) const READ_AFTER: &str = "read_after";
 const DEFAULT_ISOLATION: &str = "default_transaction_isolation";
@@ -182,6 +184,7 @@ static DEFINITIONS: &[Definition] = &[
     s("cpu_tuple_cost", "0.01", Kind::Real, "Accepted and ignored."),
     s("createrole_self_grant", "", Kind::Special, "Sets the options, set and inherit, with which a role that is no superuser becomes a member of the roles that it creates."),
     s("cursor_tuple_fraction", "0.1", Kind::Real, "Accepted and ignored."),
+    s("cut_off_max_staleness", "0", Kind::Millis(0), "Lets a node that is cut off answer reads from a snapshot of at most this age, with a warning. 0 turns this off.").since(Version::RELEASE_0_6),
     s("data_directory_mode", "0700", Kind::Fixed, "Shown for compatibility."),
     r("DateStyle", "ISO, MDY", Kind::Special, "Sets the display format for date and time values."),
     s("deadlock_timeout", "1s", Kind::Millis(1), "Sets the time to wait on a lock before checking for deadlock."),
@@ -429,6 +432,8 @@ pub struct RareSettings {
     pub enforce_home_region: bool,
     /// read_after
     pub read_after: Option<Timestamp>,
+    /// cut_off_max_staleness
+    pub cut_off_max_staleness: Option<std::time::Duration>,
 }
 
 /// Parsed values of the settings that every statement uses.
@@ -595,6 +600,7 @@ impl Settings {
             commit_wait: self.is_on("commit_wait"),
             enforce_home_region: self.is_on("enforce_home_region"),
             read_after: self.get(READ_AFTER).and_then(|token| from_decimal(&token)),
+            cut_off_max_staleness: self.timeout(CUT_OFF_MAX_STALENESS),
         };
         let work_mem = self.bytes("work_mem").filter(|_| self.is_given("work_mem"));
         self.cached = Arc::new(CachedSettings {

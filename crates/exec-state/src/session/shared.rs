@@ -161,7 +161,7 @@ pub struct ClientConnection {
     /// How the connection is encrypted.
     pub tls: Option<security::Encrypted>,
     /// It is a replication connection.
-    pub(crate) is_replication: bool,
+    pub is_replication: bool,
     /// The value of `SYSTEM_USER`.
     pub system_user: Option<String>,
 }

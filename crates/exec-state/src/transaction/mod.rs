@@ -182,6 +182,12 @@ impl Tx {
         self.txn.pin() == Some(Pin::Historical) && !self.is_detached
     }
 
+    /// Whether it reads the past only because its node was cut off when it began.
+    #[inline]
+    pub fn is_stale(&self) -> bool {
+        self.snapshot.is_stale.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// Whether it has done nothing yet that COMMIT or ROLLBACK would have to handle.
     pub fn is_untouched(&self) -> bool {
         self.statements == 0 && !self.txn.has_writes() && !self.has_ddl()

@@ -97,6 +97,10 @@ pub struct Session {
     read_at: Option<Timestamp>,
     /// The one that was chosen for a follower read. While `read_at` is that, a token may move it.
     follower_ts: Option<Timestamp>,
+    /// The transaction is read-only only because it is [stale](Tx::is_stale).
+    is_read_only_by_cut: bool,
+    /// See [`Session::serve_client`].
+    has_client: bool,
     /// Collects the replicas that answer a statement.
     read_sources: ReadSources,
     /// The isolation level that the transaction has asked for. [`SessionShared::isolation`] is the one in effect.
@@ -234,6 +238,8 @@ impl Session {
             began: 0,
             read_at: None,
             follower_ts: None,
+            is_read_only_by_cut: false,
+            has_client: false,
             read_sources: ReadSources::default(),
             isolation: None,
             suspended: None,

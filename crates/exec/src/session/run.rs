@@ -231,7 +231,8 @@ impl Session {
             if recorder.differs() {
                 return Err(self.results_differ());
             }
-            if !is_retryable(&failure) {
+            let may_begin_anew = kind == StatementKind::Select && recorder.is_silent();
+            if !(is_retryable(&failure) || may_begin_anew && self.may_repeat_stale(portal, &failure).await) {
                 return Err(failure);
             }
             self.shared.notices.lock().clear();
@@ -307,6 +308,17 @@ impl Session {
         output: &mut Output<'_, '_>,
     ) -> Result<Completion> {
         self.enter_as_of(portal).await?;
+        if kind.needs_snapshot() {
+            if self.tx.is_none()
+                && matches!(portal.progress, Progress::New)
+                && self.staleness_allowed().is_some()
+            {
+                self.ensure_tx_for(kind).await?;
+            }
+            if self.reads_stale() {
+                self.admit_stale_answer(kind)?;
+            }
+        }
         if let Progress::New = portal.progress {
             self.begin_usage();
             let ended = self.open_portal(portal, kind, run, output).await?;
@@ -569,7 +581,7 @@ impl Session {
                 (None, Some(shown)) => ReadsAt::Shown(shown),
                 (None, None) => ReadsAt::Now,
             };
-            if moment == ReadsAt::Now {
+            if moment == ReadsAt::Now && !self.doubts_quorum() {
                 self.tx = Tx::begin_at_once(&self.node.catalog, &self.memory, first)
                     .filter(|tx| self.shared.temporary_commits.are_in(&tx.catalog));
             }
@@ -595,11 +607,25 @@ impl Session {
     }
 
     async fn begin_tx(&mut self, first: Option<txn::FirstAttempt>, moment: ReadsAt) -> Result<()> {
+        let staleness = self.staleness_allowed();
+        if let Some(limit) = staleness
+            && self.begin_stale_tx(limit).await?
+        {
+            return Ok(());
+        }
         if let Some(read_ts) = self.read_at {
             self.wait_until_past(read_ts).await?;
             self.follow_privileges().await;
         }
-        let mut tx = self.new_tx(first, moment).await?;
+        let begun = self.new_tx(first, moment).await;
+        // The node may have noticed the cut only now.
+        if let Some(limit) = staleness
+            && begun.as_ref().is_err_and(|error| error.code() == sqlstate::CANNOT_CONNECT_NOW)
+            && self.begin_stale_tx(limit).await?
+        {
+            return Ok(());
+        }
+        let mut tx = begun?;
         if tx.is_as_of() && !self.shared.is_read_only() {
             self.adopt_imported_snapshot(&mut tx).await?;
         }
@@ -667,8 +693,11 @@ impl Session {
     /// The session as the expressions of a statement see it.
     pub(super) fn statement_session(&mut self) -> Arc<StatementSession> {
         let (catalog, rights) = self.catalog_and_rights();
-        // In a transaction AS OF SYSTEM TIME, now() is the time that it reads.
-        let past = self.tx.as_ref().filter(|tx| tx.is_as_of()).map(|tx| to_postgres(tx.read_ts().wall));
+        // In a transaction AS OF SYSTEM TIME, now() is the time that it reads. A stale one has not asked for that, and
+        // must not find that an expired row is still valid.
+        let as_of = self.tx.as_ref().filter(|tx| tx.is_as_of());
+        let is_as_of = as_of.is_some();
+        let past = as_of.filter(|tx| !tx.is_stale()).map(|tx| to_postgres(tx.read_ts().wall));
         let began = past.unwrap_or(self.began);
         let begun = past.unwrap_or_else(|| self.recorded.begun(|| self.node.now()));
         let format = self.shared.change_settings(|settings| settings.format_at(began));
@@ -686,7 +715,7 @@ impl Session {
             self.recorded.clone(),
         );
         session.semantics = self.nesting.semantics;
-        session.is_as_of = past.is_some();
+        session.is_as_of = is_as_of;
         session.is_in_block = self.block == Block::Explicit;
         session.shares_snapshot = self.nesting.shares_snapshot;
         session.has_written = self.tx.as_ref().is_some_and(|tx| tx.txn().has_writes());

@@ -1,4 +1,4 @@
-//! Reads at the replicas on this node and in its region, and what the router knows of a region that is cut off.
+//! Reads at the replicas on this node and in its region.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -100,17 +100,6 @@ impl Router {
         }
         // A node that has none must not keep the others from serving.
         futures::future::join_all(calls).await.into_iter().flatten().min()
-    }
-
-    /// See [`proto::KvSender::is_cut_off`].
-    pub(super) async fn lacks_quorum(&self, key: &Key) -> bool {
-        let seek = Seek::At(key.clone());
-        if !self.has_regions() || self.0.cache.get(&seek).is_none_or(|it| self.without_quorum(&it).is_none())
-        {
-            return false;
-        }
-        // The replicas may be on other nodes by now.
-        self.find(&seek, true).await.ok().is_none_or(|range| self.without_quorum(&range).is_some())
     }
 
     /// The end of an error about nodes that cannot be reached. Empty in a cluster without regions.

@@ -54,6 +54,11 @@ impl Readiness {
             && self.check_among(near.collect()).is_ok()
     }
 
+    /// Whether it would be ready if it needed no other node. If it is cut off, such a node accepts logins and serves the past.
+    pub fn is_ready_alone(&self) -> bool {
+        self.was_reached.load(Ordering::Relaxed) && self.check_among(BTreeSet::new()).is_ok()
+    }
+
     fn check_among(&self, voters: BTreeSet<NodeId>) -> Result<(), String> {
         let network = self.peers.network();
         let condition = network.condition();

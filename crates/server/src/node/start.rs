@@ -1031,13 +1031,14 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             accepting.await;
         });
         let readiness = Arc::new(Readiness::new(status.peers.clone(), store.clone(), lag));
-        let (watched, in_region) = (readiness.clone(), readiness.clone());
+        let (watched, in_region, alone) = (readiness.clone(), readiness.clone(), readiness.clone());
         self.spawn_until_stop("readiness", async move { watched.await_reached().await });
         let failure = store.failure();
         self.health.set_running(http::Running {
             alive: Box::new(move || failure.borrow().is_none()),
             ready: Box::new(move || readiness.check()),
             ready_in_region: Box::new(move || in_region.is_ready_in_region()),
+            ready_alone: Box::new(move || alone.is_ready_alone()),
             series: Box::new(move || publisher.metrics()),
             pages,
         });

@@ -241,6 +241,9 @@ calls! {
     /// [`Call::ReplicaLeases`] for a node in the region of the sender.
     NearLeases near_leases(grants: NearGrants) -> Vec<(GroupId, NearAnswer)> [since Version::RELEASE_0_6], Purpose::ReplicaLease
         => super::replica_leases::answer_near(node, grants);
+    /// What the node's replicas can serve without their leaseholders. The caller is cut off.
+    ReportClosed report_closed -> Option<proto::ClosedReport> [since Version::RELEASE_0_6], Purpose::ClosedTimestamp
+        => node.store().report_closed().ok();
 }
 
 impl Call {

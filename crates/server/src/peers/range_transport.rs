@@ -139,6 +139,23 @@ impl RangeSender for RangeTransport {
         Box::pin(forwarded_commits::call(&self.peers, node, commit))
     }
 
+    fn report_closed(&self) -> BoxFuture<'_, proto::ClosedReport> {
+        Box::pin(async move {
+            let call = Call::report_closed();
+            let asking: Vec<_> =
+                self.peers.live().into_iter().map(|node| self.peers.look_up(node, &call)).collect();
+            let others = futures::future::join_all(asking).await;
+            let mut all = self.store.report_closed().unwrap_or_else(|error| {
+                tracing::warn!(%error, "cannot read closed timestamps");
+                proto::ClosedReport::default()
+            });
+            for report in others.into_iter().flatten().flatten() {
+                all.append(report);
+            }
+            all
+        })
+    }
+
     fn closed_at(&self, node: NodeId, spans: Vec<Span>) -> BoxFuture<'_, Option<Timestamp>> {
         Box::pin(async move {
             if node == self.store.node() {

@@ -177,6 +177,7 @@ fn each_call_without_a_version_is_released() {
         &[
             "Counted",
             "NearLeases",
+            "ReportClosed",
             "RetiredDescriptors",
             "RetiredNotify",
             "RetiredPlacement",

@@ -118,6 +118,12 @@ fn vx1_to_vx8_vector_searches_agree_with_exact_ones_under_faults() {
     all_succeed(["1", "12"].into_iter().map(|seed| (seed.to_owned(), options.to_vec())));
 }
 
+#[test]
+fn co1_to_co7_a_node_that_is_cut_off_serves_a_snapshot() {
+    let options = "--faults ambush --workloads cut-off-served --nodes 3 --latency 2 --max-offset 250";
+    all_succeed([("1".to_owned(), options.split(' ').collect())].into_iter());
+}
+
 /// Seeds 1 and 4 have a site with three nodes.
 #[test]
 fn sb1_to_sb9_two_clusters_change_their_roles_under_faults() {

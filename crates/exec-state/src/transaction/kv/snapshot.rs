@@ -21,6 +21,8 @@ pub type SharedSnapshot = txn::SharedView<SnapshotNotes>;
 pub struct SnapshotNotes {
     /// Other transactions read at its timestamp too, so it must not move in later statements.
     pub is_exported: AtomicBool,
+    /// See [`Tx::is_stale`].
+    pub is_stale: AtomicBool,
     /// See [`Tx::fence_exported_snapshot`].
     is_fenced: AtomicBool,
     /// The exporting transaction will only read, so it can go on as one that reads the past.

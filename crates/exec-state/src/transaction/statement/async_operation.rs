@@ -5,6 +5,7 @@
 //! again, with the same values for the calls that have succeeded.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use advisory_locks::{Call, SessionHandle, WaitLimits};
 use datum::Result;
@@ -12,7 +13,9 @@ use futures::future::BoxFuture;
 
 use super::{AsyncOperation, StatementSession};
 use crate::basics::api::Severity;
+use crate::basics::planted::{self, Bug};
 use crate::node::sequence::{SequenceState, set_everywhere};
+use crate::session::read_only::refused_on_stale_snapshot;
 
 impl StatementSession {
     /// Executes the operation that an expression waits for.
@@ -83,6 +86,11 @@ impl StatementSession {
 
     /// Executes an advisory lock call that a row waits for.
     async fn do_advisory(&self, call: Call) -> Result<()> {
+        // CO4: after the cut the lock could be had, but the snapshot lacks what its earlier holders have written.
+        let is_stale = self.snapshot.as_ref().is_some_and(|it| it.is_stale.load(Ordering::Relaxed));
+        if is_stale && matches!(call, Call::Lock { .. }) && !planted::on(Bug::StaleTakesLock) {
+            return Err(refused_on_stale_snapshot());
+        }
         let lock_timeout = self.shared.rare_settings().lock_timeout;
         let limits = WaitLimits { since: self.node.now(), lock_timeout };
         let session: Arc<dyn SessionHandle> = Arc::new(self.shared.cancel.clone());

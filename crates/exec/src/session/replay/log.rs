@@ -145,6 +145,8 @@ pub(in crate::session) struct Log {
     pub runs: u32,
     pub since: Option<Instant>,
     pub escalation: Escalation,
+    /// Its first query has failed because the node is cut off, so the replay may read a stale snapshot.
+    pub has_met_cut: bool,
     /// An attempt with deferred updates has begun to commit.
     pub has_sent_counters: bool,
     /// The data of the COPY FROM STDIN under way.
@@ -175,6 +177,7 @@ impl Default for Log {
             sequences: SequenceValues::default(),
             contested: Vec::new(),
             runs: 0,
+            has_met_cut: false,
             has_sent_counters: false,
             since: None,
             escalation: Escalation::default(),

@@ -379,7 +379,7 @@ impl Session {
     /// Explains an error that was returned without a retry.
     pub(in crate::session) fn explained(&mut self, error: Error) -> Error {
         let Some(conflict) = conflict_of(&error).cloned() else {
-            return self.error_at_level(self.node.explain_other_commit(error), None);
+            return self.error_at_level(self.node.explain_other_commit(self.explain_cut(error)), None);
         };
         self.shared.count_if_deadlock(&error);
         let catalog = self.session_catalog();

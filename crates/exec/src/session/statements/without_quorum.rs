@@ -22,11 +22,15 @@ const CATALOG_WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl Session {
     /// Whether a statement would begin a transaction only to read the history, or to test the connection in a cluster
-    /// with regions.
+    /// with regions or under `cut_off_max_staleness`.
     pub(in crate::session) fn may_lack_quorum(&self, prepared: &Prepared) -> bool {
+        let serves_past_when_cut_off = || {
+            self.node.env.topology().has_far_nodes()
+                || self.shared.rare_settings().cut_off_max_staleness.is_some()
+        };
         let is_such = |parsed: &sql::Parsed| match parsed.names_history {
             true => !parsed.has_system_time(),
-            false => self.node.env.topology().has_far_nodes() && parsed.is_connection_test(),
+            false => serves_past_when_cut_off() && parsed.is_connection_test(),
         };
         self.tx.is_none()
             && prepared.parsed.as_ref().is_some_and(is_such)

@@ -134,6 +134,9 @@ impl Session {
             if !read_only && (self.shared.is_on_standby() || self.node.is_standby()) {
                 return Err(read_only::never_on_standby());
             }
+            if !read_only && self.reads_stale() {
+                return Err(read_only::refused_on_stale_snapshot());
+            }
             if !read_only && self.shared.is_read_only() {
                 if self.tx.as_ref().is_some_and(|tx| !tx.savepoints.is_empty()) {
                     let message = "cannot set transaction read-write mode inside a read-only transaction";
@@ -180,7 +183,8 @@ impl Session {
     /// COMMIT or ROLLBACK. Returns the command tag.
     async fn end(&mut self, chain: bool, commit: bool) -> Result<&'static str> {
         let block = self.block;
-        let (read_only, read_at, isolation) = (self.shared.is_read_only(), self.read_at, self.isolation);
+        let read_only = self.shared.is_read_only() && !self.is_read_only_by_cut;
+        let (read_at, isolation) = (self.read_at, self.isolation);
         if matches!(block, Block::None | Block::Implicit) {
             if chain {
                 let what = if commit { "COMMIT AND CHAIN" } else { "ROLLBACK AND CHAIN" };
@@ -234,6 +238,7 @@ impl Session {
         self.block = Block::None;
         self.first_attempt = None;
         self.shared.set_read_only(false);
+        self.is_read_only_by_cut = false;
         (self.read_at, self.isolation) = (None, None);
         self.log = Log::default();
         self.writing.clear();

@@ -5,6 +5,7 @@ pub(super) mod catalog_changes;
 pub(super) mod causality;
 pub(super) mod commit;
 pub(super) mod control;
+pub(super) mod cut_off;
 pub(super) mod exported_snapshot;
 pub(super) mod fresh_snapshot;
 pub(super) mod isolation;
