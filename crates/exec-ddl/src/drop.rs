@@ -749,8 +749,11 @@ impl Ddl<'_> {
             self.drop_collation(id, true, &mut named, along).await?;
         }
         for extension in extensions {
-            along.push(self.describe(extension.id));
-            self.drop_extension(&extension, true, along).await?;
+            // It may have gone with the extension that it requires.
+            if self.catalog().get(extension.id).is_some() {
+                along.push(self.describe(extension.id));
+                self.drop_extension(&extension, true, along).await?;
+            }
         }
         self.leave_publications(schema.id)?;
         self.remove(schema.id)

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use base::version::Version;
 use catalog::access::Privileges;
 use catalog::*;
 use datum::error::sqlstate;
@@ -19,6 +20,8 @@ use super::Ddl;
 enum Dependent {
     /// A domain over a type of the extension.
     Domain,
+    /// An extension that requires it.
+    Extension,
     /// A routine or an auxiliary object.
     Routine,
     Trigger(String),
@@ -61,11 +64,12 @@ fn check_version(extension: &Extension, version: Option<&str>) -> Result<()> {
 impl Ddl<'_> {
     pub(super) async fn change_extension(&mut self, change: &ExtensionChange) -> Result<()> {
         match change {
-            ExtensionChange::Create { name, if_not_exists, schema, version } => {
+            ExtensionChange::Create { name, if_not_exists, schema, version, cascade } => {
                 if name != PLPGSQL.name && self.catalog().extension(self.database(), name).is_none() {
-                    return self
-                        .create_extension(available(name)?, schema.as_deref(), version.as_deref())
-                        .await;
+                    let extension = available(name)?;
+                    check_version(extension, version.as_deref())?;
+                    self.create_required(extension, schema.as_deref(), *cascade).await?;
+                    return self.create_extension(extension, schema.as_deref()).await;
                 }
                 let message = format!("extension \"{name}\" already exists");
                 if !if_not_exists {
@@ -88,6 +92,10 @@ impl Ddl<'_> {
             ExtensionChange::SetSchema { name, schema } => self.move_extension(name, schema),
             ExtensionChange::Drop { names, if_exists, cascade } => {
                 let mut along = Vec::new();
+                // An extension goes before the one that it requires.
+                let mut names: Vec<&String> = names.iter().collect();
+                names
+                    .sort_by_key(|name| extensions::named(name).is_none_or(|known| known.requires.is_none()));
                 for name in names {
                     match self.own_extension(name) {
                         Err(error) if *if_exists && error.code() == sqlstate::UNDEFINED_OBJECT => {
@@ -183,13 +191,28 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    async fn create_extension(
+    /// Returns 42704 if the database lacks the extension that this one requires. With `cascade`, creates it.
+    async fn create_required(
         &mut self,
         extension: &Extension,
         schema: Option<&str>,
-        version: Option<&str>,
+        cascade: bool,
     ) -> Result<()> {
-        check_version(extension, version)?;
+        let is_missing = |name: &&str| self.catalog().extension(self.database(), name).is_none();
+        let Some(name) = extension.requires.filter(is_missing) else { return Ok(()) };
+        if !cascade {
+            let message = format!("required extension \"{name}\" is not installed");
+            return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message)
+                .hint("Use CREATE EXTENSION ... CASCADE to install required extensions too."));
+        }
+        self.notice(sqlstate::SUCCESSFUL_COMPLETION, format!("installing required extension \"{name}\""));
+        self.create_extension(available(name)?, schema).await
+    }
+
+    async fn create_extension(&mut self, extension: &Extension, schema: Option<&str>) -> Result<()> {
+        if extension.is_new() {
+            self.node.require_version(Version::RELEASE_0_6, "this extension")?;
+        }
         let (name, schema, rights) = (extension.name, self.schema_for_extension(schema)?, self.rights());
         let is_allowed = extension.is_trusted && rights.require(self.database(), Privileges::CREATE).is_ok();
         if !is_allowed && !rights.user.unrestricted {
@@ -242,7 +265,10 @@ impl Ddl<'_> {
                 return Err(Error::unsupported(format!("dropping an extension that a part of {what} uses")));
             }
             // An object may have gone with another one.
-            if let Some(domain) = self.catalog().type_by_id(id).cloned() {
+            if let Some(Descriptor::Extension(other)) = self.catalog().get(id).cloned() {
+                along.push(what);
+                Box::pin(self.drop_extension(&other, true, along)).await?;
+            } else if let Some(domain) = self.catalog().type_by_id(id).cloned() {
                 along.push(what);
                 self.drop_type(&domain, true, &mut BTreeSet::new(), along).await?;
             } else if self.catalog().routine_by_id(id).is_some() || self.catalog().auxiliary(id).is_some() {
@@ -265,7 +291,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let mut changed = (*table).clone();
         match dependent {
-            Dependent::Domain | Dependent::Part | Dependent::Routine => return Ok(()),
+            Dependent::Domain | Dependent::Extension | Dependent::Part | Dependent::Routine => return Ok(()),
             Dependent::Trigger(name) => return self.remove_trigger(table.id, &name),
             Dependent::View => return self.drop_relation(table.id, true, &mut BTreeSet::new(), along),
             Dependent::Policy(name) => return self.remove_policy(table.id, &name),
@@ -292,6 +318,11 @@ impl Ddl<'_> {
     fn extension_users(&self, used: &ExtensionDescriptor) -> Result<Vec<(String, DescriptorId, Dependent)>> {
         let (extension, catalog) = (available(&used.name)?, &self.state.session.catalog);
         let mut found = Vec::new();
+        for other in self.catalog().extensions(used.database) {
+            if available(&other.name)?.requires == Some(extension.name) {
+                found.push((self.describe(other.id), other.id, Dependent::Extension));
+            }
+        }
         for view in self.views_over(used.id) {
             found.push((self.describe(view), view, Dependent::View));
         }
@@ -390,5 +421,5 @@ impl Ddl<'_> {
 /// Whether no type of any schema may be named like one of this extension. Stored expressions name both without a schema.
 /// Releases have allowed it for the earlier extensions.
 pub(super) fn reserves_type_names(extension: &str) -> bool {
-    extension == datum::extensions::VECTOR.name || extension == datum::extensions::LTREE.name
+    extensions::named(extension).is_some_and(|known| known.first_oid >= extensions::VECTOR.first_oid)
 }

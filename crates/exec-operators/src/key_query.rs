@@ -43,7 +43,7 @@ pub(super) struct Entries {
 }
 
 impl Entries {
-    fn new(index: IndexId, layout: &Arc<RowLayout>, spans: Vec<Span>) -> Entries {
+    pub fn new(index: IndexId, layout: &Arc<RowLayout>, spans: Vec<Span>) -> Entries {
         Entries { index, layout: layout.clone(), spans, last_of: None, expected: 0 }
     }
 }
@@ -136,6 +136,8 @@ impl Builder<'_, '_> {
                 Some(operand) => self.overlaps(*index, eq, &operand, *is_element)?,
                 None => KeyQuery::ALL,
             },
+            // Its spans depend on the rows that it finds.
+            KeySource::Nearest(_) => KeyQuery::ALL,
             KeySource::RowIds(array) => {
                 let Some(array) = self.value(array)? else { return Ok(KeyQuery::ALL) };
                 let columns = &self.table.table.columns;
@@ -214,7 +216,12 @@ fn elements(array: &Datum) -> &[Datum] {
     array.as_array().map_or(&[][..], |array| &array.items)
 }
 
-fn of_terms(terms: &TermQuery, index: &InvertedLayout, key: usize, depth: usize) -> Result<KeyQuery> {
+pub(super) fn of_terms(
+    terms: &TermQuery,
+    index: &InvertedLayout,
+    key: usize,
+    depth: usize,
+) -> Result<KeyQuery> {
     let each = |parts: &[TermQuery]| {
         parts.iter().map(|part| of_terms(part, index, key, depth + 1)).collect::<Result<Vec<_>>>()
     };

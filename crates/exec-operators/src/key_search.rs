@@ -6,6 +6,8 @@
 //!
 //! The search is serializable: a new row that satisfies the filter has an entry in a part that was read completely.
 
+mod nearest;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::memory::Reservation;
@@ -16,7 +18,7 @@ use exec_state::basics::bounds::Preconditions;
 use exec_state::basics::error::corrupt;
 use exec_state::session::counters::ScanTarget;
 use proto::{BoxFuture, ScanRows};
-use sql::plan::Scan;
+use sql::plan::{KeySource, Scan};
 use sql_eval::Expr;
 use txn::ScanOptions;
 
@@ -61,7 +63,10 @@ pub(super) async fn candidates(
         counts: BTreeMap::new(),
         memory: cx.state.memory.reservation(),
     };
-    let found = search.in_rounds(&query, cx).await?;
+    let found = match plan.search.as_ref().map(|search| &search.source) {
+        Some(KeySource::Nearest(nearest)) => Box::pin(search.nearest(nearest, filter, cx)).await?,
+        _ => search.in_rounds(&query, cx).await?,
+    };
     let target = |index: IndexId| match plan.table.index(index) {
         Some(index) => ScanTarget::index(&plan.table, index),
         None => ScanTarget::Table(plan.table.id),
@@ -96,17 +101,28 @@ type RowKeys = Option<BTreeSet<Key>>;
 impl Search<'_> {
     async fn in_rounds(&mut self, query: &KeyQuery, cx: &mut Cx<'_>) -> Result<RowKeys> {
         for limit in LIMITS {
-            (self.limit, self.is_cut) = (limit.min(self.keys_max), false);
-            self.memory.clear();
-            if limit == LIMITS[0] && cx.tx.may_batch_far_reads() && self.want(query, cx) {
-                cx.tx.read_ahead().await;
-            }
-            let found = self.rows(query, None, cx).await?;
+            let found = self.round(query, limit, limit == LIMITS[0], cx).await?;
             if found.is_some() || !self.is_cut || self.limit == self.keys_max {
                 return Ok(found.filter(|found| found.len() <= self.keys_max));
             }
         }
         Ok(None)
+    }
+
+    /// Reads at most `limit` entries of each part.
+    async fn round(
+        &mut self,
+        query: &KeyQuery,
+        limit: usize,
+        reads_ahead: bool,
+        cx: &mut Cx<'_>,
+    ) -> Result<RowKeys> {
+        (self.limit, self.is_cut) = (limit.min(self.keys_max), false);
+        self.memory.clear();
+        if reads_ahead && cx.tx.may_batch_far_reads() && self.want(query, cx) {
+            cx.tx.read_ahead().await;
+        }
+        self.rows(query, None, cx).await
     }
 
     /// Adds the parts that lie at other nodes to the next read ahead. Returns whether there are any.

@@ -34,11 +34,16 @@ pub(super) fn adopt_cluster_wide(mapper: &Mapper<'_>, restored: &mut Restored) {
     }
 }
 
-/// Returns 55000 if a node of the cluster could not read these privileges.
+/// Returns 55000 if a node of the cluster could not read these privileges, or lacks a restored extension.
 pub(super) fn check_version(node: &Node, draft: &Draft) -> Result<()> {
     for (_, descriptor) in &draft.restored {
         if matches!(descriptor, Descriptor::Access(_, access) if !access.built_ins.is_empty()) {
             node.require_version(Version::RELEASE_0_6, "restoring privileges on built-in objects")?;
+        }
+        if let Descriptor::Extension(it) = descriptor
+            && datum::extensions::named(&it.name).is_some_and(|known| known.is_new())
+        {
+            node.require_version(Version::RELEASE_0_6, "restoring an extension of release 0.6")?;
         }
     }
     Ok(())

@@ -415,6 +415,7 @@ pub fn comparison(wanted: Comparison, ty: Type) -> Option<&'static Function> {
         Type::Int2Vector => Type::Array(&Type::Int2),
         Type::OidVector => Type::Array(&Type::Oid),
         Type::Builtin(Builtin::Cidr) => Type::Builtin(Builtin::Inet),
+        Type::Builtin(Builtin::Earth) => Type::Builtin(Builtin::Cube),
         object if object.is_object() => Type::Oid,
         other => other,
     };

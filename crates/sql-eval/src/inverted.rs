@@ -3,11 +3,13 @@
 //! A [`TermQuery`] may match too many values, but never too few. The reader of an index checks the condition again for
 //! each row. So a term may be a hash, or the first bytes of a long value. Terms are stored: their bytes never change.
 
+pub mod cubes;
 mod networks;
 mod paths;
 mod ranges;
 
 use datum::extensions::citext;
+use datum::extensions::cube::Cube;
 use datum::{Datum, Jsonb, Result, get, key};
 
 use crate::builtin::jsonpath;
@@ -30,6 +32,7 @@ const NETWORK: u8 = b'n';
 const HASH: u8 = b'h';
 const PATH: u8 = b'P';
 const LABEL: u8 = b'l';
+const CUBE: u8 = b'c';
 
 /// How a value is divided into terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +59,10 @@ pub enum TermClass {
     Hash,
     /// The path and the labels of an ltree, or of each in an array.
     Paths,
+    /// The size and the place of a cube.
+    Cubes,
+    /// The same terms, for a type that has only points. Its searches read fewer spans.
+    Points,
 }
 
 /// A condition on the terms of a value.
@@ -118,6 +125,7 @@ impl TermClass {
                 TermOperator::Compare(if is_left { comparison } else { comparison.commuted() })
             }
             (TermClass::Paths, ..) => paths::operator(function, is_left)?,
+            (TermClass::Cubes | TermClass::Points, ..) => cubes::operator(function, is_left)?,
             (TermClass::Hash, ..) => {
                 TermOperator::Compare(function.comparison.filter(|found| *found == Comparison::Eq)?)
             }
@@ -189,6 +197,7 @@ impl TermClass {
             TermClass::Ranges => out.push(ranges::term(value)?),
             TermClass::Networks => out.push(networks::term(value)?),
             TermClass::Paths => out = paths::terms(value)?,
+            TermClass::Cubes | TermClass::Points => out.push(cubes::term(&Cube::of(value)?)),
             TermClass::JsonbPath => out = path_terms(value)?,
             TermClass::Jsonb => {
                 out = path_terms(value)?;
@@ -227,6 +236,7 @@ impl TermClass {
             (TermClass::Ranges, _) => ranges::query(operator, operand)?,
             (TermClass::Networks, _) => networks::query(operator, operand)?,
             (TermClass::Paths, _) => paths::query(operator, operand)?,
+            (TermClass::Cubes | TermClass::Points, _) => cubes::query(self, operator, operand)?,
             (TermClass::Array | TermClass::Trigrams, TermOperator::Compare(Comparison::Eq)) => {
                 TermQuery::And(each(self.terms(operand)?))
             }

@@ -27,7 +27,7 @@ pub use sql_parser::clause::{LockWaitPolicy, RowLock};
 pub(crate) use self::identity::{
     index_signature, indexes_like, path_signature, plan_id, signatures_searched,
 };
-pub use self::key_search::{KeySearch, KeySource};
+pub use self::key_search::{KeySearch, KeySource, Nearest};
 pub use self::lookup_sizes::{Demand, LookupSizes};
 pub use self::pace::Pace;
 pub use self::pin::{Pin, PinnedRead, Pinning};

@@ -59,9 +59,9 @@ impl TermSearch {
             if operand.volatility() == Volatility::Volatile || operand.columns().into_iter().any(reads_row) {
                 return None;
             }
-            let value = plain(as_network(value));
+            let value = plain(without_retag(value));
             keys.iter().enumerate().find_map(|(key, (expr, class))| {
-                let is_key = || same_expr(&plain(as_network(expr)), &value);
+                let is_key = || same_expr(&plain(without_retag(expr)), &value);
                 let operator = class.operator(function, is_left).filter(|_| is_key())?;
                 let operand = match class {
                     TermClass::Ranges => {
@@ -93,11 +93,15 @@ impl TermSearch {
     }
 }
 
-/// The expression without a cast from cidr to inet. Both types have the same bytes.
-pub(crate) fn as_network(expr: &Expr) -> &Expr {
+/// The expression without a cast that keeps the bytes: from cidr to inet, or from earth to cube.
+pub(crate) fn without_retag(expr: &Expr) -> &Expr {
     match expr {
         Expr::Cast { expr: inner, to, .. }
-            if (inner.ty(), to.ty) == (Type::Builtin(Builtin::Cidr), Type::Builtin(Builtin::Inet)) =>
+            if matches!(
+                (inner.ty(), to.ty),
+                (Type::Builtin(Builtin::Cidr), Type::Builtin(Builtin::Inet))
+                    | (Type::Builtin(Builtin::Earth), Type::Builtin(Builtin::Cube))
+            ) =>
         {
             inner
         }

@@ -488,6 +488,13 @@ pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
     for found in super::extensions::installed(ctx.catalog).filter(|found| found.id.0 >= FIRST_USER_ID) {
         let extension = Object(super::extensions::EXTENSION_CLASS, found.id, 0);
         edges.push(extension, Object(NAMESPACE, found.schema, 0), NORMAL);
+        if let Some(required) = found
+            .extension
+            .requires
+            .and_then(|name| ctx.catalog.snapshot.extension(ctx.catalog.database, name))
+        {
+            edges.push(extension, Object(super::extensions::EXTENSION_CLASS, required.id, 0), NORMAL);
+        }
         for (class, member) in super::extensions::members(found.extension).filter(is_wanted) {
             edges.push(Object(class, DescriptorId(member), 0), extension, MEMBER);
         }

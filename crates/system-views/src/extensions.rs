@@ -192,6 +192,10 @@ fn versions(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("superuser", Datum::Bool(true)),
             ("trusted", Datum::Bool(extension.is_trusted)),
             ("relocatable", Datum::Bool(!is_fixed)),
+            (
+                "requires",
+                extension.requires.map_or(Datum::Null, |name| Datum::array(Type::Name, vec![text(name)])),
+            ),
             ("schema", optional(is_fixed.then_some("pg_catalog"))),
             ("comment", text(extension.comment)),
         ]);

@@ -85,6 +85,7 @@ static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("ltree_in", 15480), ("ltree_out", 15481), ("ltree_recv", 15482), ("ltree_send", 15483),
     ("lquery_in", 15484), ("lquery_out", 15485), ("lquery_recv", 15486), ("lquery_send", 15487),
     ("ltxtq_in", 15488), ("ltxtq_out", 15489), ("ltxtq_recv", 15490), ("ltxtq_send", 15491),
+    ("cube_in", 15590), ("cube_out", 15591), ("cube_recv", 15592), ("cube_send", 15593),
     ("cstring_in", 2292), ("cstring_out", 2293), ("cstring_send", 2501),
     ("regconfigin", 3736), ("regconfigout", 3737), ("regconfigsend", 3739),
     ("regprocedurein", 2212), ("regprocedureout", 2213), ("regproceduresend", 2447),
@@ -427,7 +428,12 @@ fn operator(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn cast(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_CAST);
     let core = CASTS.iter().map(|(from, to, context, _, same)| (from, to, context, same));
-    let builtin = datum::builtin::all_casts().map(|cast| (&cast.from, &cast.to, &cast.context, &false));
+    // A domain has no rows.
+    let is_shown =
+        |cast: &&datum::builtin::Cast| ![cast.from, cast.to].contains(&datum::extensions::cube::earth::TYPE);
+    let builtin = datum::builtin::all_casts()
+        .filter(is_shown)
+        .map(|cast| (&cast.from, &cast.to, &cast.context, &false));
     for (number, (from, to, context, same)) in (10_000..).zip(core.chain(builtin)) {
         // The function with the name of the target type, as in PostgreSQL. Casts without such a function use text
         // formats.

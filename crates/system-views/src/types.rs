@@ -4,6 +4,7 @@
 use catalog::system;
 use catalog::system_tables::pg_catalog::*;
 use datum::builtin::Builtin;
+use datum::extensions::cube::earth;
 use datum::types::all_types;
 use datum::{Batch, Datum, Result, Type};
 
@@ -55,6 +56,8 @@ fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let schema = schema.filter(|schema| is_wanted([facts.oid, facts.array_oid], facts.name, *schema));
         let Some(schema) = schema else { continue };
         let pseudo = matches!(facts.ty, Type::Record | Type::Void | Type::Unknown) || facts.category == 'P';
+        let base = Some(earth::base_of(facts.ty)).filter(|base| *base != facts.ty);
+        let kind = range_types::kind(facts.ty).map_or(if base.is_some() { "d" } else { "b" }, |kind| kind.0);
         rows.push([
             ("oid", Datum::Oid(facts.oid)),
             ("typname", text(facts.name)),
@@ -62,10 +65,8 @@ fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("typowner", ROOT),
             ("typlen", Datum::Int2(facts.len)),
             ("typbyval", Datum::Bool(facts.by_value)),
-            (
-                "typtype",
-                text(if pseudo { "p" } else { range_types::kind(facts.ty).map_or("b", |kind| kind.0) }),
-            ),
+            ("typtype", text(if pseudo { "p" } else { kind })),
+            ("typbasetype", Datum::Oid(base.map_or(0, Type::oid))),
             ("typcategory", text(facts.category.to_string())),
             ("typispreferred", Datum::Bool(facts.preferred)),
             ("typisdefined", Datum::Bool(true)),
@@ -213,7 +214,7 @@ pub fn operator_class(ty: Type) -> u32 {
         Type::Composite(_) => Type::Record,
         Type::Builtin(Builtin::Cidr) => Type::Builtin(Builtin::Inet),
         Type::Enum(_) => return ENUM_OPERATORS.0,
-        other => other,
+        other => earth::base_of(other),
     };
     let found = operator_classes().find(|class| class.ty == ty);
     found.map_or(ARRAY_OPERATORS.0, |class| class.oid)

@@ -127,6 +127,9 @@ impl Snapshot {
             Descriptor::Routine(routine) => needs.routine(routine),
             Descriptor::Type(ty) => needs.user_type(ty),
             Descriptor::Auxiliary(object) => needs.auxiliary(object),
+            Descriptor::Extension(it) => {
+                needs.extension(extensions::named(&it.name).and_then(|known| known.requires), Tie::Existence);
+            }
             _ => {}
         }
         let mut found = needs.found;

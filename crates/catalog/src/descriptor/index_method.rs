@@ -1,6 +1,7 @@
 //! [`IndexMethod`]: the access method and the operator classes of an index, and the entries that it stores.
 
 use datum::Type;
+use datum::extensions::cube::earth;
 use sql_eval::inverted::TermClass;
 
 use super::{IndexDescriptor, IndexKeyKind, TableDescriptor};
@@ -97,6 +98,7 @@ pub const OPERATOR_CLASSES: &[OperatorClass] = &[
     class(("gist", "gist_hstore_ops", 10203), ("hstore", 14_598), true, Some("hstore"), Some(TermClass::Keys)),
     class(("gist", "gist_ltree_ops", 15_470), ("ltree", 15_494), true, Some("ltree"), Some(TermClass::Paths)),
     class(("gist", "gist__ltree_ops", 15_471), ("ltree[]", 15_495), true, Some("ltree"), Some(TermClass::Paths)),
+    class(("gist", "gist_cube_ops", 15_595), ("cube", 15_598), true, Some("cube"), Some(TermClass::Cubes)),
     class(("hash", "hash_ltree_ops", 15_472), ("ltree", 15_494), true, Some("ltree"), Some(TermClass::Hash)),
     class(("spgist", "text_ops", 10086), ("text", 25), true, None, None),
     class(("spgist", "range_ops", 10079), ("anyrange", 3831), true, None, Some(TermClass::Ranges)),
@@ -163,6 +165,7 @@ impl OperatorClass {
         match self.input {
             "text" => matches!(ty, Type::Text | Type::Varchar) || name == "citext",
             "inet" => matches!(name.as_str(), "inet" | "cidr"),
+            "cube" => earth::base_of(ty).oid() == self.input_oid,
             "anymultirange" => datum::builtin::range::is_multirange(ty),
             "anyrange" => datum::builtin::range::is_range(ty),
             _ if crate::is_users(ty) => false,
@@ -217,6 +220,7 @@ impl IndexMethod {
     /// The terms that an inverted index makes of a key of this type. `None` if its class has no terms for the type.
     pub fn terms(&self, key: usize, ty: Type) -> Option<TermClass> {
         match OperatorClass::find(&self.name, self.class(key), ty) {
+            Some(class) if ty == earth::TYPE && class.accepts(ty) => Some(TermClass::Points),
             Some(class) => class.terms.filter(|_| class.accepts(ty)),
             None if self.name == "hash" => datum::key::is_indexable(ty).then_some(TermClass::Hash),
             None => is_scalar_key(ty).then_some(TermClass::Scalar),

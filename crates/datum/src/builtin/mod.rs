@@ -102,6 +102,8 @@ builtins! {
     Ltree => crate::extensions::ltree::LTREE,
     Lquery => crate::extensions::ltree::lquery::LQUERY,
     Ltxtquery => crate::extensions::ltree::ltxtquery::LTXTQUERY,
+    Cube => crate::extensions::cube::CUBE,
+    Earth => crate::extensions::cube::earth::EARTH,
 }
 
 /// An input function: from text to the bytes of a value.

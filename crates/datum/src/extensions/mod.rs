@@ -5,6 +5,7 @@
 //! Descriptors and rows contain the OIDs of types, and GRANT stores those of functions: never change one.
 
 pub mod citext;
+pub mod cube;
 pub mod hstore;
 pub mod ltree;
 pub mod vector;
@@ -27,13 +28,18 @@ pub struct Extension {
     pub first_oid: u32,
     /// The size of its block.
     pub oids: u32,
+    /// The extension that a database must have first.
+    pub requires: Option<&'static str>,
 }
 
 const FIRST_OID: u32 = 14_000;
 const BLOCK: u32 = 100;
+/// The first OID of the extensions that release 0.5.0 lacks.
+const FIRST_NEW_OID: u32 = 15_500;
 
 const fn trusted(block: u32, name: &'static str, version: &'static str, comment: &'static str) -> Extension {
-    Extension { name, version, is_trusted: true, comment, first_oid: FIRST_OID + block * BLOCK, oids: BLOCK }
+    let first_oid = FIRST_OID + block * BLOCK;
+    Extension { name, version, is_trusted: true, comment, first_oid, oids: BLOCK, requires: None }
 }
 
 /// The extension that each database has from its creation.
@@ -51,8 +57,18 @@ pub const LTREE: Extension = Extension {
     ..trusted(13, "ltree", "1.3", "data type for hierarchical tree-like structures")
 };
 
+/// cube.
+pub const CUBE: Extension = trusted(15, "cube", "1.5", "data type for multidimensional cubes");
+
+/// earthdistance.
+pub const EARTHDISTANCE: Extension = Extension {
+    is_trusted: false,
+    requires: Some(CUBE.name),
+    ..trusted(16, "earthdistance", "1.2", "calculate great-circle distances on the surface of the Earth")
+};
+
 /// The types of all extensions.
-const TYPES: [Builtin; 8] = [
+const TYPES: [Builtin; 10] = [
     Builtin::Citext,
     Builtin::Hstore,
     Builtin::Vector,
@@ -61,6 +77,8 @@ const TYPES: [Builtin; 8] = [
     Builtin::Ltree,
     Builtin::Lquery,
     Builtin::Ltxtquery,
+    Builtin::Cube,
+    Builtin::Earth,
 ];
 
 /// All extensions, in the order of their blocks.
@@ -79,6 +97,8 @@ pub static EXTENSIONS: &[Extension] = &[
     VECTOR,
     trusted(12, "fuzzystrmatch", "1.2", "determine similarities and distance between strings"),
     LTREE,
+    CUBE,
+    EARTHDISTANCE,
 ];
 
 /// What a [`Extension::qualifier`] begins with. No schema can have such a name.
@@ -88,6 +108,11 @@ impl Extension {
     /// Whether the function, operator or type with this OID is its member.
     pub fn has(&self, oid: u32) -> bool {
         oid.wrapping_sub(self.first_oid) < self.oids
+    }
+
+    /// Whether a database can have it only from cluster version 9 on.
+    pub fn is_new(&self) -> bool {
+        self.first_oid >= FIRST_NEW_OID
     }
 
     /// Its types, without their arrays.

@@ -1,4 +1,4 @@
-//! [`CandidateRows`]: reads the rows that a vector index has proposed.
+//! [`CandidateRows`]: reads the rows that an index of vectors or of cubes has proposed.
 //!
 //! Most of them fail the filter, or turn out to be too far. So only the columns of the filter and of the distance are
 //! decoded first. The other columns, with their large values, follow for the rows that are left.

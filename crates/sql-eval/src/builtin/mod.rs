@@ -42,6 +42,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::extensions::fuzzy::PART,
     &crate::extensions::registry::PART,
     &crate::extensions::ltree::registry::PART,
+    &crate::extensions::cube::registry::PART,
 ];
 
 /// A table of functions, in any order.

@@ -2,6 +2,7 @@
 
 pub(crate) mod citext;
 mod crypto;
+pub mod cube;
 pub(crate) mod fuzzy;
 pub(crate) mod hstore;
 pub mod ltree;

@@ -148,7 +148,7 @@ fn positive(x: f64) -> Result<f64> {
     Ok(x)
 }
 
-fn finite(x: f64) -> Result<f64> {
+pub(crate) fn finite(x: f64) -> Result<f64> {
     if x.is_infinite() { Err(input_range()) } else { Ok(x) }
 }
 

@@ -70,9 +70,11 @@ pub(super) enum Topic {
     AggregatesByRow,
     /// A vector index chooses the first rows.
     VectorSearch,
+    /// An index of cubes finds the nearest rows.
+    Nearest,
 }
 
-const TOPICS: usize = Topic::VectorSearch as usize + 1;
+const TOPICS: usize = Topic::Nearest as usize + 1;
 
 /// For each topic, where its next decision is searched among those of the pin.
 pub(super) type Positions = [usize; TOPICS];

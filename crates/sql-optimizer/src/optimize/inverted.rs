@@ -1,6 +1,7 @@
 //! The access path through an inverted index. The scan keeps all conditions as its filter.
 
 use catalog::{IndexDescriptor, IndexId};
+use sql_eval::Expr;
 use sql_eval::inverted::TermClass;
 
 use super::Planner;
@@ -65,11 +66,12 @@ pub(super) fn searches(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Vec<I
     inverted.filter_map(|(index, _)| search(planner, wanted, index)).collect()
 }
 
-fn search(
+/// The keys of an inverted index, over the columns of the scan.
+pub(super) fn keys(
     planner: &Planner<'_>,
     wanted: &ScanRequest<'_>,
     index: &IndexDescriptor,
-) -> Option<InvertedSearch> {
+) -> Option<Vec<(Expr, TermClass)>> {
     let special = planner
         .special_indexes
         .iter()
@@ -80,6 +82,15 @@ fn search(
         let folded = key.fold(&sql_eval::EvalContext::none());
         *key = folded.remap_columns(&|at| wanted.cols.get(at as usize).copied().unwrap_or(at));
     }
+    Some(keys)
+}
+
+fn search(
+    planner: &Planner<'_>,
+    wanted: &ScanRequest<'_>,
+    index: &IndexDescriptor,
+) -> Option<InvertedSearch> {
+    let keys = keys(planner, wanted, index)?;
     let mut found = InvertedSearch {
         index: index.id,
         used: Vec::new(),

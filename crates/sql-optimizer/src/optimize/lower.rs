@@ -531,10 +531,13 @@ impl<'p, 'a> Lowering<'p, 'a> {
             only: None,
         };
         let unordered = if order.is_empty() { request } else { Request::default() };
-        let (mut search, path) = match self.choose_scan(rel, &wanted, needed, unordered)? {
+        let (mut search, mut path) = match self.choose_scan(rel, &wanted, needed, unordered)? {
             ScanChoice::Branches(found) => return Ok(found),
             ScanChoice::Path(search, path) => (search.map(Box::new), path),
         };
+        if let Some(count) = request.limit.filter(|_| search.is_none() && !*skips_locked) {
+            search = super::nearest::choose(self.planner, &wanted, count, &mut path).map(Box::new);
+        }
         let padded = path.padded.map(|at| (at, padding::with_stem(&wanted, &order[..path.sorted], at)));
         let (none, map) = (HashMap::default(), positions(cols));
         let mut bounds = path.bounds;

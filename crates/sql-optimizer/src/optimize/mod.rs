@@ -54,6 +54,7 @@ mod lower_group;
 mod lower_join;
 mod lower_order;
 mod lower_window;
+mod nearest;
 mod negation;
 mod occurrences;
 mod or_conditions;

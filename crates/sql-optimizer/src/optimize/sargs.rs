@@ -10,7 +10,7 @@ use super::access::ScanRequest;
 use super::{paths, prefix, row_ids};
 use crate::logical::{is_leakproof, strip};
 use crate::plan::KeyBound;
-use crate::term_search::as_network;
+use crate::term_search::without_retag;
 
 /// A bound on one column.
 pub(super) struct Sarg {
@@ -98,10 +98,10 @@ fn tests(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<(usize, Vec<Test>, boo
     let exact = |column, test| Some((column, vec![test], true));
     let called = |comparison: Comparison, args: &[Expr]| {
         let [a, b] = args else { return None };
-        // Values of cidr are compared as inet.
+        // Values of cidr are compared as inet, and those of earth as cube.
         let key = |side: &Expr| match wanted.position(side) {
             Some(column) => Some((column, wanted.ty(column))),
-            None => wanted.position(as_network(side)).map(|column| (column, side.ty().into())),
+            None => wanted.position(without_retag(side)).map(|column| (column, side.ty().into())),
         };
         let ((column, ty), comparison, value) = match (key(a), key(b)) {
             (Some(column), None) if outside(b) => (column, comparison, b),
@@ -127,7 +127,7 @@ fn tests(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<(usize, Vec<Test>, boo
             Some((column, [Test::Lower(bound(&prefix, true))].into_iter().chain(upper).collect(), false))
         }
         _ if let Some((address, network)) = subnet_test(cond) => {
-            let column = wanted.position(as_network(address)).filter(|_| outside(network))?;
+            let column = wanted.position(without_retag(address)).filter(|_| outside(network))?;
             Some((column, addresses_in(network, wanted.ty(column).ty)?, false))
         }
         _ if let Some(found) = paths::tests(wanted, cond) => Some(found),

@@ -1,6 +1,7 @@
 //! [`KeySearch`]: how a scan can find the primary keys of its rows in indexes of any kind.
 
 use catalog::IndexId;
+use datum::extensions::cube::Metric;
 use sql_eval::Expr;
 
 use super::{KeyBounds, Scan};
@@ -33,6 +34,23 @@ pub enum KeySource {
     All(Vec<KeySource>),
     /// The keys that one of these has.
     Any(Vec<KeySource>),
+    /// It is never a part of another source.
+    Nearest(Box<Nearest>),
+}
+
+/// The rows that pass the filter and are nearest to a cube, with all ties.
+#[derive(Clone, Debug)]
+pub struct Nearest {
+    /// An inverted index.
+    pub index: IndexId,
+    /// The position of its key that has the cubes.
+    pub key: usize,
+    /// How distances are measured.
+    pub metric: Metric,
+    /// The cube that they are measured from. It does not read the row.
+    pub origin: Expr,
+    /// How many rows are needed. NULL stands for all.
+    pub count: Expr,
 }
 
 impl Scan {
@@ -54,6 +72,7 @@ impl KeySource {
             KeySource::Entries { index, .. }
             | KeySource::Terms { index, .. }
             | KeySource::Overlaps { index, .. } => *index == wanted,
+            KeySource::Nearest(nearest) => nearest.index == wanted,
             KeySource::RowIds(_) => false,
             KeySource::All(parts) | KeySource::Any(parts) => parts.iter().any(|part| part.reads(wanted)),
         }
@@ -64,6 +83,10 @@ impl KeySource {
         match self {
             KeySource::Entries { bounds, .. } => bounds.iter_mut().flat_map(KeyBounds::exprs_mut).collect(),
             KeySource::Terms { condition: only, .. } | KeySource::RowIds(only) => vec![only],
+            KeySource::Nearest(nearest) => {
+                let Nearest { origin, count, .. } = &mut **nearest;
+                vec![origin, count]
+            }
             KeySource::Overlaps { eq, operand, .. } => eq.iter_mut().chain([operand]).collect(),
             KeySource::All(parts) | KeySource::Any(parts) => {
                 parts.iter_mut().flat_map(KeySource::exprs_mut).collect()

@@ -13,6 +13,8 @@ pub enum ExtensionChange {
         schema: Option<String>,
         /// VERSION.
         version: Option<String>,
+        /// CASCADE.
+        cascade: bool,
     },
     /// ALTER EXTENSION … UPDATE.
     Update {

@@ -13,6 +13,7 @@ impl Parser<'_> {
         let (if_not_exists, name) = (self.if_not_exists(), self.plain_id()?);
         self.eat(K::WITH);
         let (mut schema, mut version) = (None, None);
+        let mut cascade = false;
         loop {
             let at = self.pos() as usize;
             let before = if self.eat(K::SCHEMA) {
@@ -20,7 +21,7 @@ impl Parser<'_> {
             } else if self.eat(K::VERSION) {
                 version.replace(self.extension_version()?)
             } else if self.eat(K::CASCADE) {
-                // No extension requires another one.
+                cascade = true;
                 None
             } else {
                 return Ok(Statement::Extension(ExtensionChange::Create {
@@ -28,6 +29,7 @@ impl Parser<'_> {
                     if_not_exists,
                     schema,
                     version,
+                    cascade,
                 }));
             };
             if before.is_some() {
@@ -45,7 +47,13 @@ impl Parser<'_> {
         if self.is(K::HANDLER) {
             return self.refuse("CREATE LANGUAGE with a handler");
         }
-        let create = ExtensionChange::Create { name, if_not_exists: or_replace, schema: None, version: None };
+        let create = ExtensionChange::Create {
+            name,
+            if_not_exists: or_replace,
+            schema: None,
+            version: None,
+            cascade: false,
+        };
         Ok(Statement::Extension(create))
     }
 

@@ -5,6 +5,7 @@ use catalog::DescriptorId;
 use datum::builtin::range;
 use datum::cast::{self, CastContext};
 use datum::error::sqlstate;
+use datum::extensions::cube::earth;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::Expr;
 use sql_eval::function::{ArgType, ReturnType};
@@ -125,7 +126,7 @@ pub(super) fn choose_with(
             _ => None,
         };
         if let Some(ty) = other
-            && let Some(index) = exact(&[ty, ty])
+            && let Some(index) = exact(&[ty, ty]).or_else(|| exact(&[earth::base_of(ty); 2]))
         {
             return Choice::One(index);
         }
@@ -330,6 +331,7 @@ pub(crate) fn common(types: &[Type]) -> Option<Type> {
             Some(old) if old.is_row() && ty.is_row() && (old == Type::Record || ty == Type::Record) => {
                 found = Some(if old == Type::Record { ty } else { old });
             }
+            Some(old) if earth::base_of(old) == earth::base_of(ty) => found = Some(earth::base_of(ty)),
             Some(old) if old.category() != ty.category() => return None,
             Some(old) => {
                 if !old.is_preferred()

@@ -139,7 +139,7 @@ fn members_named(name: &str) -> impl Iterator<Item = (&'static Extension, &'stat
         .chain(reset.map(|extension| (extension, EXTENSION_FUNCTIONS[0].args)))
 }
 
-fn takes(params: &[ArgType], types: &[RoutineType]) -> bool {
+pub(super) fn takes(params: &[ArgType], types: &[RoutineType]) -> bool {
     let is_same = |(param, ty): (&ArgType, &RoutineType)| match param {
         ArgType::Exact(own) => own.oid() == ty.oid(),
         ArgType::AnyElement => ty.oid() == Polymorphic::Element as u32,

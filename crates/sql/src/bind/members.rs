@@ -99,7 +99,7 @@ impl Binder<'_> {
     }
 
     /// Checks that a name finds a member, and records the use. A name with a schema needs USAGE on the schema.
-    fn use_named_member(&mut self, oid: u32, name: &[Name]) -> Result<bool> {
+    pub(super) fn use_named_member(&mut self, oid: u32, name: &[Name]) -> Result<bool> {
         let (schema, last) = self.split_name(name)?;
         let schema = schema.map(|schema| schema.text.as_str());
         let Some(found) = extensions::of_member(oid).and_then(|extension| self.reached(extension, schema))

@@ -84,7 +84,11 @@ impl Binder<'_> {
 
 /// The function that an operator of an exclusion constraint applies to two values of a type.
 pub fn exclusion_operator(symbol: &str, ty: Type) -> Option<&'static Function> {
-    let ty = if ty == Type::Builtin(Builtin::Cidr) { Type::Builtin(Builtin::Inet) } else { ty };
+    let ty = if ty == Type::Builtin(Builtin::Cidr) {
+        Type::Builtin(Builtin::Inet)
+    } else {
+        datum::extensions::cube::earth::base_of(ty)
+    };
     match symbol {
         "=" => function::comparison(Comparison::Eq, ty),
         "<>" => function::comparison(Comparison::Ne, ty),

@@ -23,6 +23,7 @@ mod index_method;
 mod inheritance;
 mod maintenance;
 mod materialized;
+mod member_options;
 mod names;
 mod not_null;
 mod operator;

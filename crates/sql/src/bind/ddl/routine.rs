@@ -31,7 +31,12 @@ impl Binder<'_> {
                 Statement::CreateRoutine(Box::new(self.create_aggregate(create)?))
             }
             RoutineStatement::Alter(name, options) => {
-                let mut routine = (*self.routine(name)?).clone();
+                let mut routine = match self.routine(name) {
+                    Err(error) if error.code() == sqlstate::UNDEFINED_FUNCTION => {
+                        return self.alter_member(name, options)?.ok_or(error);
+                    }
+                    found => (*found?).clone(),
+                };
                 if routine.aggregate.is_some() {
                     let message = format!("\"{}\" is an aggregate function", routine.name);
                     return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message));

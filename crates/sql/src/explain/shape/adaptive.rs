@@ -62,6 +62,7 @@ impl<'p> Shape<'p> {
         match source {
             KeySource::All(parts) => joined(parts, " AND "),
             KeySource::Any(parts) => joined(parts, " OR "),
+            KeySource::Nearest(nearest) => format!("nearest in {}", index_name(scan, nearest.index)),
             KeySource::RowIds(_) => "ctid".to_owned(),
             KeySource::Entries { index, .. }
             | KeySource::Terms { index, .. }
