@@ -85,6 +85,7 @@ def test_a_cluster_of_the_earlier_base_can_follow(chart):
     ("replicas=2", "replicas must be 3 or more"),
     ("tls.enabled=false,tls.certManager.enabled=true", "needs tls.enabled"),
     ("encryption.oldSecretName=old", "needs encryption.secretName"),
+    ("logins.configMapName=rules,tls.enabled=false", "needs tls.enabled"),
     ("externalIo.dir=/backups", "must be below /data"),
     ("externalIo.claimName=nfs", "needs externalIo.dir"),
     ("multiCluster.domain=eu", "one of multiCluster.domains"),
@@ -203,6 +204,16 @@ def test_a_node_changes_its_key_with_the_secrets_that_the_pod_mounts(chart, star
         node.flags = flags(values)
         node.start()
         assert node.metrics()["holdfast_encryption_data_keys"] > 0
+
+
+@pytest.mark.long
+def test_the_nodes_read_the_rules_for_logins_from_a_config_map(chart):
+    spec = pod(chart("logins.configMapName=rules"))
+    [container] = spec["containers"]
+    [volume] = [volume for volume in spec["volumes"] if volume.get("configMap") == {"name": "rules"}]
+    [mount] = [mount for mount in container["volumeMounts"] if mount["name"] == volume["name"]]
+    # Kubernetes does not update a file that is mounted by its subPath.
+    assert f"--hba-file={mount['mountPath']}/pg_hba.conf" in container["args"] and "subPath" not in mount
 
 
 JOB = "Job/holdfast-backup-schedule"

@@ -20,6 +20,7 @@ import pytest
 
 import harness
 from harness import ROOT, eventually
+from harness.tokens import Signer
 
 # Both have as many rows of the same sizes, which PostgreSQL shows to all roles too. The reader guesses the `common`
 # value and the `number` of the first cluster. It never types a `secret`, so no answer at all may contain one.
@@ -263,6 +264,14 @@ def parts_of(markup):
             yield {"part": (number, statement and statement[1]), "text": words(part), "plans": re.findall(r"<pre>(.*?)</pre>", part, re.S)}
 
 
+def rules_with_tokens(folder, signer):
+    """The flags for the default rules, except that the role `signed_on` needs a token."""
+    (folder / "keys.json").write_text(signer.key_set)
+    (folder / "pg_hba.conf").write_text(f"hostssl all signed_on all jwt issuer=tests audience=db scope=sql claim=role keys={folder}/keys.json\n"
+                                        "hostssl all all all cert-password\n")
+    return ["--hba-file", str(folder / "pg_hba.conf")]
+
+
 @contextlib.contextmanager
 def reader_of(secrets, folder):
     """Starts a cluster with these secrets, in which another role has a transaction open."""
@@ -270,6 +279,9 @@ def reader_of(secrets, folder):
         return string.Template(text).substitute(secrets)
 
     flags = ["--external-io-dir", str(folder / "external")]
+    folder.mkdir(exist_ok=True)
+    signer = Signer(folder)
+    flags += rules_with_tokens(folder, signer)
     with harness.cluster(secure=True, folder=folder, flags=flags) as [node], node.connect() as root:
         root.execute("SET CLUSTER SETTING history.interval = '1s'")
         root.execute("SET CLUSTER SETTING sql.stats.automatic_collection.enabled = off")
@@ -286,7 +298,11 @@ def reader_of(secrets, folder):
             root.execute(filled(statement))
         with contextlib.suppress(psycopg.errors.InvalidTextRepresentation):
             root.execute("SELECT word::int FROM closed WHERE id = 1")
-        with node.connect(autocommit=False, application_name="busy") as busy:
+        root.execute("CREATE ROLE signed_on LOGIN")
+        with pytest.raises(psycopg.OperationalError, match="JWT authentication failed"):
+            psycopg.connect(node.url(user="signed_on"), password=secrets["secret"])
+        signed_on = psycopg.connect(node.url(user="signed_on"), password=signer.token(secrets["secret"], role="signed_on"))
+        with signed_on, node.connect(autocommit=False, application_name="busy") as busy:
             busy.execute(filled(OPEN_TRANSACTION))
             reader = Reader(node, moment)
             with reader.session:

@@ -32,6 +32,11 @@ tls:
     # Further names under which clients reach the cluster.
     dnsNames: []
 
+# Rules for logins, for example for single sign-on.
+logins:
+  # A ConfigMap with the entry `pg_hba.conf`. The nodes find its other entries in /logins. Empty: the default rules.
+  configMapName: ""
+
 # Encryption at rest. Choose it at the installation: a volume is encrypted from its first start, or never.
 encryption:
   # A Secret with the entry `key`. Empty: no encryption.

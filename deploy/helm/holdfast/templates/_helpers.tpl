@@ -62,6 +62,9 @@ app.kubernetes.io/part-of: holdfast
 {{- fail "externalIo.dir must be below /data, or have a volume in externalIo.claimName: the rest of the pod is read-only" }}
 {{- end }}
 {{- end }}
+{{- if and (.Values.logins).configMapName (not .Values.tls.enabled) }}
+{{- fail "logins.configMapName needs tls.enabled" }}
+{{- end }}
 {{- if and (.Values.encryption).oldSecretName (not (.Values.encryption).secretName) }}
 {{- fail "encryption.oldSecretName needs encryption.secretName" }}
 {{- end }}

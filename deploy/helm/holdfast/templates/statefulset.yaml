@@ -1,6 +1,7 @@
 {{- include "holdfast.check" . -}}
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
 {{- $encryption := .Values.encryption | default dict -}}
+{{- $logins := (.Values.logins).configMapName -}}
 {{- $externalIo := .Values.externalIo | default dict -}}
 {{- $domain := (.Values.multiCluster).domain | default "holdfast-nodes" -}}
 {{- $domains := (.Values.multiCluster).domains | default (list $domain) -}}
@@ -112,6 +113,9 @@ spec:
         {{- if $encryption.oldSecretName }}
         - --old-encryption-key-file=/encryption/old-key
         {{- end }}
+        {{- if $logins }}
+        - --hba-file=/logins/pg_hba.conf
+        {{- end }}
         {{- with $externalIo.dir }}
         - {{ printf "--external-io-dir=%s" . | quote }}
         {{- end }}
@@ -208,6 +212,11 @@ spec:
           mountPath: /certs
           readOnly: true
         {{- end }}
+        {{- if $logins }}
+        - name: logins
+          mountPath: /logins
+          readOnly: true
+        {{- end }}
         {{- with .Values.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -235,6 +244,11 @@ spec:
               - key: key
                 path: old-key
           {{- end }}
+      {{- end }}
+      {{- with $logins }}
+      - name: logins
+        configMap:
+          name: {{ quote . }}
       {{- end }}
       {{- with $externalIo.claimName }}
       - name: external-io
