@@ -10,7 +10,8 @@
 //! ```
 //! In 04, 06 and 08 lengths are put right, and `ff fd` stands for the nonce of the server. The role `ann` logs in with
 //! SCRAM, and `bob` with a password in clear text. No password fits either. The certificate is valid, but its role `carol`
-//! does not exist. After an input of odd length, the client stays connected.
+//! does not exist. `olga` and `jim` need tokens, whose keys are missing.
+//! After an input of odd length, the client stays connected.
 //!
 //! Wrong is also: a client that is let in, and a connection that lasts longer than a login may. Waiting costs
 //! no real time (`start_paused`).
@@ -37,6 +38,8 @@ const RULES: &str = "host all bob all password
                      hostssl all eve all cert
                      hostssl all carol,dave all cert-password
                      hostssl all fay all scram-sha-256 clientcert=verify-full
+                     hostssl all olga all oauth issuer=https://a.invalid audience=db scope=sql keys=/nonexistent
+                     hostssl all jim all jwt issuer=a audience=db scope=sql keys=/nonexistent
                      hostnossl sameuser +bob 10.0.0.0/8 reject
                      host all mallory all reject
                      host holdfast,sameuser all 127.0.0.0/8 scram-sha-256";

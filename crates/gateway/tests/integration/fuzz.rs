@@ -29,6 +29,11 @@ const LOGINS: &[(&str, &str)] = &[
     ("certificate_accepted", "role \"carol\" does not exist"),
     ("certificate_or_password", "password authentication failed for user \"dave\""),
     ("scram_asked", "password authentication failed for user \"ann\""),
+    ("oauth_discovery", "https://a.invalid/.well-known/openid-configuration"),
+    ("oauth", "OAuth bearer authentication failed for user \"olga\""),
+    ("oauth_binding", "malformed OAUTHBEARER message"),
+    ("jwt", "JWT authentication failed for user \"jim\""),
+    ("jwt_without_keys", "cannot get the keys of the token's issuer"),
     ("gss_and_version", "_pq_.unknown"),
     ("direct_tls", "\x16\x03\x03"),
 ];
