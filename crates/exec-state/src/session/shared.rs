@@ -194,6 +194,10 @@ pub struct RoutineState {
     pub is_logging_in: std::sync::atomic::AtomicBool,
     /// Those of the last statement that has read the past, and of the cursors that were open then.
     pub past_lookups: parking_lot::Mutex<sql::Lookups>,
+    /// The prepared statements of the client's session, where its nested sessions find them. `exec` knows their type.
+    pub statements: OnceLock<std::sync::Weak<dyn std::any::Any + Send + Sync>>,
+    /// How often routines have prepared or deallocated a statement.
+    pub statement_changes: AtomicU64,
 }
 
 /// The nested scopes in which a session acts as another role, or is restricted.

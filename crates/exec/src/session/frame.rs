@@ -4,6 +4,7 @@
 //! statement has made so far. All statements of other routines see what the calling statement sees, and cannot write.
 //! The calling statement never sees the writes of a routine.
 
+mod execute;
 mod rounds;
 
 use std::any::Any;
@@ -148,6 +149,17 @@ impl PlannedStatement {
     }
 }
 
+/// Returns 0A000 for a statement that needs a transaction of its own.
+pub(super) fn check_kind(parsed: &Parsed) -> Result<()> {
+    if parsed.kind().is_transaction_control() {
+        return Err(Error::unsupported(format!("{} in a function", parsed.kind().command_tag())));
+    }
+    if parsed.has_system_time() || parsed.has_past_source() {
+        return Err(Error::unsupported("AS OF SYSTEM TIME in a function"));
+    }
+    Ok(())
+}
+
 /// Whether this is a routine that reads at the snapshot of its caller.
 fn shares_snapshot(id: DescriptorId, catalog: &Snapshot) -> bool {
     catalog.routine_by_id(id).is_some_and(|routine| routine.volatility != Volatility::Volatile)
@@ -211,12 +223,7 @@ impl<'a> Frame<'a> {
         variables: Option<&(dyn Variables + Sync)>,
     ) -> Result<PlannedStatement> {
         let kind = parsed.kind();
-        if kind.is_transaction_control() {
-            return Err(Error::unsupported(format!("{} in a function", kind.command_tag())));
-        }
-        if parsed.has_system_time() || parsed.has_past_source() {
-            return Err(Error::unsupported("AS OF SYSTEM TIME in a function"));
-        }
+        check_kind(parsed)?;
         if self.volatile {
             self.session.next_snapshot().await?;
         }
@@ -254,7 +261,7 @@ impl<'a> Frame<'a> {
         (known == versions
             || (!planned.is_pinned || known == BoundVersions { settings: known.settings, ..versions })
                 && self.session.still_holds(&planned.bound, versions))
-            && !matches!(planned.kind, StatementKind::Fetch | StatementKind::Ddl(_))
+            && !matches!(planned.kind, StatementKind::Fetch | StatementKind::Execute | StatementKind::Ddl(_))
             && (versions.local == 0
                 || self.session.tx.as_ref().is_some_and(|tx| tx.txn().id() == planned.txn))
     }
@@ -276,6 +283,11 @@ impl<'a> Frame<'a> {
         params: Arc<[Datum]>,
         max_rows: u64,
     ) -> Result<Outcome> {
+        let target = match planned.kind {
+            StatementKind::Execute => Some(Box::pin(self.target_of_execute(planned, &params)).await?),
+            _ => None,
+        };
+        let (planned, params) = target.as_ref().map_or((planned, params), |(own, values)| (own, values.clone()));
         let result = self.run_to(planned, params, max_rows).await;
         self.session.audit_in_routine(&planned.prepared, result.as_ref().err());
         self.followed(result).await
@@ -383,13 +395,7 @@ impl<'a> Frame<'a> {
             Some(Statement::Copy(_)) => {
                 return refused("cannot COPY to/from client in a function".to_owned());
             }
-            Some(
-                Statement::Prepare { .. }
-                | Statement::Execute { .. }
-                | Statement::Deallocate(_)
-                | Statement::Discard(_)
-                | Statement::SetTransaction { .. },
-            ) => return refused(format!("{tag} in a function is not supported")),
+            Some(Statement::Discard(_) | Statement::SetTransaction { .. }) => return refused(format!("{tag} in a function is not supported")),
             _ => {}
         }
         let reads = planned.bound.query.as_ref().is_some_and(|query| !query.writes);
@@ -478,6 +484,11 @@ impl<'a> Frame<'a> {
             let message = format!("a routine cannot open more than {CURSORS_MAX} cursors at a time");
             return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message));
         }
+        let target = match planned.kind {
+            StatementKind::Execute => Some(Box::pin(self.target_of_execute(planned, &params)).await?),
+            _ => None,
+        };
+        let (planned, params) = target.as_ref().map_or((planned, params), |(own, values)| (own, values.clone()));
         // The cursor keeps the values when their variables change.
         let mut params_memory = VariableMemory::new(self.session.shared.clone());
         for (at, value) in params.iter().enumerate() {

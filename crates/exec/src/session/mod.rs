@@ -113,7 +113,8 @@ pub struct Session {
     first_attempt: Option<FirstAttempt>,
     /// The last transaction that has ended: its locks may not have been released yet.
     last: Option<TxnId>,
-    statements: HashMap<String, Arc<Prepared>>,
+    statements: Arc<prepared_statements::NamedStatements>,
+    unnamed_statement: Option<Arc<Prepared>>,
     cache: statement_cache::StatementCache,
     /// Portals of Bind and cursors of DECLARE, by name.
     portals: HashMap<String, Portal>,
@@ -229,6 +230,7 @@ impl Session {
 
     /// A session without a transaction.
     fn new(node: Arc<Node>, shared: Arc<SessionShared>, memory: base::memory::Account) -> Session {
+        let statements = prepared_statements::NamedStatements::of(&shared);
         Session {
             node,
             shared,
@@ -246,7 +248,8 @@ impl Session {
             past_source: None,
             first_attempt: None,
             last: None,
-            statements: HashMap::default(),
+            statements,
+            unnamed_statement: None,
             cache: Default::default(),
             portals: HashMap::default(),
             copy: None,
@@ -383,13 +386,9 @@ impl Session {
     }
 
     async fn parse_inner(&mut self, name: &str, sql: &str, param_oids: &[u32]) -> Result<()> {
-        if name.is_empty() {
-            self.statements.remove("");
-        } else if self.statements.contains_key(name) {
-            return Err(Error::new(
-                sqlstate::DUPLICATE_PREPARED_STATEMENT,
-                format!("prepared statement \"{name}\" already exists"),
-            ));
+        match name {
+            "" => self.unnamed_statement = None,
+            _ => self.check_statement_name_is_free(name)?,
         }
         let began = self.observed_now();
         let (mut parsed, ticket) = self.cache.parse(sql, param_oids, !name.is_empty())?;
@@ -440,7 +439,7 @@ impl Session {
     }
 
     fn statement(&self, name: &str) -> Result<Arc<Prepared>> {
-        self.statements.get(name).cloned().ok_or_else(|| {
+        self.find_statement(name).ok_or_else(|| {
             let message = if name.is_empty() {
                 "unnamed prepared statement does not exist".to_owned()
             } else {

@@ -108,7 +108,13 @@ impl Session {
                 return Ok(bound);
             }
         }
-        Box::pin(self.bind_anew(prepared, parsed)).await
+        // A statement that a trigger function prepares outlasts the transition tables, so it cannot see them.
+        let hidden = (!self.is_binding_past_source()).then(|| std::mem::take(&mut self.nesting.tables));
+        let bound = Box::pin(self.bind_anew(prepared, parsed)).await;
+        if let Some(tables) = hidden {
+            self.nesting.tables = tables;
+        }
+        bound
     }
 
     /// Binds a prepared statement, takes its weak table locks, and keeps the result.
@@ -155,7 +161,7 @@ impl Session {
         };
         let unknown =
             [UNDEFINED_TABLE, UNDEFINED_COLUMN, UNDEFINED_FUNCTION, UNDEFINED_OBJECT, INVALID_SCHEMA_NAME];
-        let may_move = self.block == Block::Explicit && unknown.contains(&code);
+        let may_move = self.block == Block::Explicit && self.nesting.depth == 0 && unknown.contains(&code);
         let Some(tx) = self.tx.as_mut().filter(|_| may_move) else { return Ok(false) };
         let before = tx.catalog.version;
         match tx.txn().reads_kept_snapshot() {
@@ -348,7 +354,7 @@ impl Session {
                 (Box::pin(self.portal_fields(name)).await?.map(Arc::unwrap_or_clone), Vec::new())
             }
             Statement::Execute { name, args } if !args.creates_table() => {
-                let target = self.statement(name)?;
+                let target = self.statement_to_execute(name)?;
                 match &target.parsed {
                     Some(parsed) if parsed.kind() != StatementKind::Execute => {
                         let bound = Box::pin(self.bind_prepared(&target)).await?;
@@ -398,6 +404,15 @@ impl Session {
         Ok(())
     }
 
+    /// The prepared statement that an EXECUTE names. Returns 0A000 in a routine that cannot run it.
+    fn statement_to_execute(&self, name: &str) -> Result<Arc<Prepared>> {
+        let target = self.statement(name)?;
+        if let Some(parsed) = target.parsed.as_ref().filter(|_| self.nesting.depth > 0) {
+            super::frame::check_kind(parsed)?;
+        }
+        Ok(target)
+    }
+
     /// The prepared statement that an EXECUTE names, and the values of its arguments.
     pub(super) async fn execute_target(
         &mut self,
@@ -405,7 +420,7 @@ impl Session {
         args: &sql::ExecuteArgs,
         params: &Arc<[Datum]>,
     ) -> Result<(Arc<Prepared>, Arc<[Datum]>)> {
-        let target = self.statement(name)?;
+        let target = self.statement_to_execute(name)?;
         let types = match &target.parsed {
             Some(_) => self.bind_prepared(&target).await?.params.clone(),
             None => Vec::new(),

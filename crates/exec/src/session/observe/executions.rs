@@ -52,7 +52,7 @@ impl Session {
     /// Handles the error of a Bind or a Describe message for the prepared statement with this name.
     #[cold]
     pub(in crate::session) fn fail_to_bind(&mut self, name: &str, error: Error) -> Error {
-        let prepared = self.statements.get(name).cloned();
+        let prepared = self.find_statement(name);
         // The waits of the last statement are not those of this one.
         self.shared.watched.begin(self.shared.watched.query_id());
         self.fail_before_run(

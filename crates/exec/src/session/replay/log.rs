@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use crate::session::Block;
 use crate::session::locks::escalation::Escalation;
 use crate::session::portal::{Portal, Prepared};
+use crate::session::prepared_statements::{StatementChange, StatementList};
 use crate::session::run::Run;
 
 /// Memory is reserved in units of this size.
@@ -48,6 +49,8 @@ pub(in crate::session) enum StepKind {
     Failed,
     /// It changed the session and not the transaction, and stays in effect: PREPARE, DEALLOCATE.
     Nothing,
+    /// The client changed its prepared statements after a routine had used them.
+    Statements(StatementChange),
 }
 
 /// The portal that a step runs.
@@ -155,6 +158,8 @@ pub(in crate::session) struct Log {
     pub held: Vec<Portal>,
     /// The portals from before the current replay, or from before one that was stopped.
     pub saved_portals: Option<HashMap<String, Portal>>,
+    /// The prepared statements from before the current replay, if routines have used them.
+    pub saved_statements: Option<StatementList>,
     /// The keys that the current attempt has read.
     pub seen: ReadKeys,
     bytes: u64,
@@ -184,6 +189,7 @@ impl Default for Log {
             copied: Vec::new(),
             held: Vec::new(),
             saved_portals: None,
+            saved_statements: None,
             seen: ReadKeys::default(),
             bytes: 0,
             reserved: None,
@@ -231,6 +237,9 @@ impl Log {
             StepKind::Run { portal, .. } => portal.bytes(),
             StepKind::Bound(spec) => spec.bytes(),
             StepKind::Closed(name) => name.len() as u64,
+            StepKind::Statements(StatementChange::Add(name, prepared)) => (name.len() + prepared.text.len()) as u64,
+            StepKind::Statements(StatementChange::Remove(name)) => name.len() as u64,
+            StepKind::Statements(StatementChange::RemoveAll) => 0,
             // Counted when the data arrived.
             StepKind::Copied { .. } | StepKind::Failed | StepKind::Nothing => 0,
         };

@@ -49,6 +49,7 @@ pub(super) use recorder::Recorder;
 
 use super::output::Output;
 use super::portal::{Portal, Progress};
+use super::prepared_statements::StatementChange;
 use super::run::Run;
 use super::{Block, Session};
 
@@ -87,6 +88,7 @@ impl Session {
     /// Starts the log of a new transaction.
     pub(super) fn begin_log(&mut self) {
         self.log = Log::default();
+        self.statements.begin_transaction();
         self.log.block = self.block;
         (self.log.read_only, self.log.read_at) = (self.shared.is_read_only(), self.read_at);
         self.log.wanted = self.shared.change_settings(|settings| settings.cached().replay);
@@ -116,6 +118,11 @@ impl Session {
         if self.block != Block::None {
             self.push_step(StepKind::Closed(name.to_owned()), Arc::default(), 0);
         }
+    }
+
+    /// Logs that the client prepared or closed a statement.
+    pub(super) fn note_statement_change(&mut self, change: StatementChange) {
+        self.push_step(StepKind::Statements(change), Arc::default(), 0);
     }
 
     /// Logs a statement that has ended while its transaction continues.
@@ -290,6 +297,7 @@ impl Session {
         self.shared.table_locks.end_replay();
         self.node.counters.replays.ended(Outcome::Settled);
         self.queue = queue;
+        self.log.saved_statements = None;
         self.put_portals_back(current);
         Ok(())
     }
@@ -418,7 +426,9 @@ impl Session {
     }
 
     /// After a replay that was stopped or has failed: restores the names of portals. Only held cursors can continue.
+    /// Restores the prepared statements too.
     pub(super) fn restore_portals(&mut self) {
+        self.restore_statements();
         if let Some(portals) = self.log.saved_portals.take() {
             self.portals = portals;
             self.portals.retain(|_, portal| portal.is_held() || portal.logged || !portal.has_begun());
@@ -435,6 +445,7 @@ impl Session {
         self.shared.set_read_only(self.log.read_only);
         self.copy = None;
         self.shared.rewind_frame();
+        self.rewind_statements();
         *self.shared.sequences.lock() = self.log.sequences.clone();
         let held = self.log.held.iter().filter_map(Portal::fork);
         self.portals = held.filter_map(|portal| Some((portal.name.clone()?, portal))).collect();
@@ -451,7 +462,7 @@ impl Session {
             at += 1;
         }
         // The next statement starts from the beginning. A commit without a statement continues after the last step.
-        if !self.log.steps.last().is_some_and(|step| Arc::ptr_eq(&step.recorded, &recorded)) {
+        if !self.log.steps.iter().rev().any(|step| Arc::ptr_eq(&step.recorded, &recorded)) {
             recorded.rewind();
         }
         (self.recorded, self.autocommit) = (recorded, autocommit);
@@ -479,6 +490,10 @@ impl Session {
             }
             StepKind::Copied { data, last } => self.take_again(data, *last).await.map(super::copied),
             StepKind::Nothing => return Ok(()),
+            StepKind::Statements(change) => {
+                self.apply_statement_change(change.clone());
+                return Ok(());
+            }
             StepKind::Failed => {
                 self.fail_block();
                 return Ok(());

@@ -28,6 +28,11 @@ impl Session {
         Box::pin(self.bind_in_two_parts(prepared, params))
     }
 
+    /// Whether the statement that is being bound reads the rows of such a query.
+    pub(in crate::session) fn is_binding_past_source(&self) -> bool {
+        self.nesting.tables.iter().any(|table| table.name == SOURCE)
+    }
+
     async fn bind_in_two_parts(
         &mut self,
         prepared: &Prepared,
@@ -56,9 +61,10 @@ impl Session {
         let columns = fields.iter().enumerate().map(|(at, field)| (at.to_string(), field.ty)).collect();
         let rest = Prepared::new(Some(parsed.reading_from(SOURCE, &names)), known(&source), String::new());
         let rows = Arc::new(Batch::new(names.len()));
-        self.nesting.tables = vec![TransitionTable { name: SOURCE.to_owned(), columns, rows }];
+        let table = TransitionTable { name: SOURCE.to_owned(), columns, rows };
+        let outer_tables = std::mem::replace(&mut self.nesting.tables, vec![table]);
         let bound = self.bind_here(&rest).await;
-        self.nesting.tables.clear();
+        self.nesting.tables = outer_tables;
         drop(rest);
 
         let mut bound = Arc::into_inner(bound?).ok_or_else(|| Error::internal("a new binding is shared"))?;

@@ -165,12 +165,7 @@ impl Session {
                     done(tag)
                 }
                 Statement::Prepare { name, types, statement } => {
-                    if self.statements.contains_key(name) {
-                        return Err(Error::new(
-                            sqlstate::DUPLICATE_PREPARED_STATEMENT,
-                            format!("prepared statement \"{name}\" already exists"),
-                        ));
-                    }
+                    self.check_statement_name_is_free(name)?;
                     let parsed = (**statement).clone();
                     let text = portal.prepared.text.clone();
                     let prepared = Prepared::new(Some(parsed), types.clone(), text);

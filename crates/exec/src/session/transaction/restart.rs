@@ -93,8 +93,9 @@ pub(in crate::session) async fn collect(
 /// What a statement and its routines can change, as it was before the statement.
 struct Start {
     point: txn::RestartPoint,
-    /// Changes of the catalog and calls for advisory locks of the session, which a restart does not undo.
-    lasting: (u64, usize),
+    /// Changes of the catalog, calls for advisory locks of the session, and changes of its prepared statements. A
+    /// restart does not undo them.
+    lasting: (u64, usize, u64),
     savepoints: usize,
     effects: EffectsMark,
     notices: usize,
@@ -171,8 +172,9 @@ impl Start {
     }
 }
 
-fn lasting(cx: &mut Cx<'_>) -> (u64, usize) {
-    (cx.tx.catalog_writes(), cx.state.session.shared.advisory.calls())
+fn lasting(cx: &mut Cx<'_>) -> (u64, usize, u64) {
+    let prepared = cx.state.session.shared.routines.statement_changes.load(std::sync::atomic::Ordering::Relaxed);
+    (cx.tx.catalog_writes(), cx.state.session.shared.advisory.calls(), prepared)
 }
 
 fn slot_calls(cx: &Cx<'_>) -> u64 {
