@@ -189,18 +189,9 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
         .iter()
         .enumerate()
         .map(|(at, key)| {
-            let class = match index.method.class(at) {
-                "" => String::new(),
-                class => {
-                    let known = catalog::OPERATOR_CLASSES.iter().find(|known| known.name == class);
-                    let extension = known.and_then(|known| datum::extensions::named(known.extension?));
-                    let schema = extension.and_then(|extension| style.names?.extension_schema(extension));
-                    schema.map_or_else(|| format!(" {class}"), |schema| format!(" {schema}.{class}"))
-                }
-            };
             index_key(table, key, style)
                 + &collate_clause(&index.method.collations, at, style)
-                + &class
+                + &class_clause(index.method.class(at), style)
                 + index.method.class_options(at)
                 + direction(key.desc, key.nulls_first)
         })
@@ -242,14 +233,31 @@ fn storage_parameters(index: &IndexDescriptor) -> String {
     if shown.is_empty() { String::new() } else { format!(" WITH ({})", shown.join(", ")) }
 }
 
+/// The operator class of a key after a space, with the schema of its extension if the reader needs that.
+fn class_clause(class: &str, style: Style<'_>) -> String {
+    if class.is_empty() {
+        return String::new();
+    }
+    let known = catalog::OPERATOR_CLASSES.iter().find(|known| known.name == class);
+    let extension = known.and_then(|known| datum::extensions::named(known.extension?));
+    let schema = extension.and_then(|extension| style.names?.extension_schema(extension));
+    schema.map_or_else(|| format!(" {class}"), |schema| format!(" {schema}.{class}"))
+}
+
 /// `EXCLUDE USING gist (a WITH =, b WITH &&) WHERE (c)`.
 pub fn exclusion_constraint(table: &TableDescriptor, index: &IndexDescriptor, style: Style<'_>) -> String {
     let keys = index.keys.iter().zip(&index.method.exclusion).enumerate().map(|(at, (key, symbol))| {
-        let class = index.method.class(at);
-        let (space, order) = (if class.is_empty() { "" } else { " " }, direction(key.desc, key.nulls_first));
+        let class = class_clause(index.method.class(at), style);
+        let order = direction(key.desc, key.nulls_first);
         let collate = collate_clause(&index.method.collations, at, style);
         let options = index.method.class_options(at);
-        format!("{}{collate}{space}{class}{options}{order} WITH {symbol}", index_key(table, key, style))
+        // Without its schema, the `&&` of intarray would be that of all arrays.
+        let is_of_intarray = symbol == "&&"
+            && index.key_types(table).is_some_and(|types| types.get(at) == Some(&datum::Type::Array(&datum::Type::Int4)));
+        let names = style.names.filter(|_| is_of_intarray);
+        let schema = names.and_then(|names| names.extension_schema(&datum::extensions::INTARRAY));
+        let symbol = schema.map_or_else(|| symbol.clone(), |schema| format!("OPERATOR({schema}.{symbol})"));
+        format!("{}{collate}{class}{options}{order} WITH {symbol}", index_key(table, key, style))
     });
     let mut out = format!("EXCLUDE USING {} ({})", index.method.shown(), keys.collect::<Vec<_>>().join(", "));
     if !index.include.is_empty() {

@@ -3,17 +3,19 @@
 //! A [`TermQuery`] may match too many values, but never too few. The reader of an index checks the condition again for
 //! each row. So a term may be a hash, or the first bytes of a long value. Terms are stored: their bytes never change.
 
+mod conditions;
 pub mod cubes;
 mod networks;
 mod paths;
 mod ranges;
 
-use datum::extensions::citext;
+use datum::extensions::condition::Condition;
 use datum::extensions::cube::Cube;
+use datum::extensions::{citext, query_int};
 use datum::{Datum, Jsonb, Result, get, key};
 
 use crate::builtin::jsonpath;
-use crate::extensions::{hstore, trigram};
+use crate::extensions::{hstore, intarray, trigram};
 use crate::function::{Comparison, Function};
 use crate::search::{self, Terms};
 use crate::semantics::legacy;
@@ -63,6 +65,8 @@ pub enum TermClass {
     Cubes,
     /// The same terms, for a type that has only points. Its searches read fewer spans.
     Points,
+    /// The elements of an array of integers, which must not be NULL (the GiST classes of intarray).
+    Integers,
 }
 
 /// A condition on the terms of a value.
@@ -124,17 +128,19 @@ impl TermClass {
                 let comparison = function.comparison.filter(|found| *found != Comparison::Ne)?;
                 TermOperator::Compare(if is_left { comparison } else { comparison.commuted() })
             }
+            (TermClass::Integers, ..) => Array.operator(function, is_left)?,
             (TermClass::Paths, ..) => paths::operator(function, is_left)?,
             (TermClass::Cubes | TermClass::Points, ..) => cubes::operator(function, is_left)?,
             (TermClass::Hash, ..) => {
                 TermOperator::Compare(function.comparison.filter(|found| *found == Comparison::Eq)?)
             }
-            (Array, "arraycontains", true)
-            | (Array, "arraycontained", false)
+            (Array, "arraycontains" | "_int_contains", true)
+            | (Array, "arraycontained" | "_int_contained", false)
             | (Jsonb | JsonbPath, "jsonb_contains", true)
             | (Jsonb | JsonbPath, "jsonb_contained", false) => TermOperator::Contains,
-            (Array, "arraycontained", true) | (Array, "arraycontains", false) => TermOperator::ContainedIn,
-            (Array, "arrayoverlap", _) => TermOperator::Overlaps,
+            (Array, "arraycontained" | "_int_contained", true) | (Array, "arraycontains" | "_int_contains", false) => TermOperator::ContainedIn,
+            (Array, "arrayoverlap" | "_int_overlap", _) => TermOperator::Overlaps,
+            (Array, "boolop", true) | (Array, "rboolop", false) => TermOperator::Matches,
             (Array, "array_eq", _) => TermOperator::Compare(Comparison::Eq),
             (Jsonb, "jsonb_exists", true) => TermOperator::HasKey,
             (Jsonb, "jsonb_exists_any", true) => TermOperator::HasAnyKey,
@@ -178,7 +184,7 @@ impl TermClass {
     /// The terms of a value, in order and each once. NULL has none.
     ///
     /// # Errors
-    /// 0A000 for a value that cannot be in a key.
+    /// 0A000 for a value that cannot be in a key, 22004 for a NULL among [`TermClass::Integers`].
     pub fn terms(self, value: &Datum) -> Result<Vec<Vec<u8>>> {
         let mut out = Vec::new();
         match self {
@@ -190,6 +196,10 @@ impl TermClass {
                 if out.is_empty() {
                     out.push(vec![NO_ELEMENTS]);
                 }
+            }
+            TermClass::Integers => {
+                intarray::elements(get::arr(value)?)?;
+                return TermClass::Array.terms(value);
             }
             TermClass::Lexemes => out = terms_of(TEXT, search::vector_terms(value)),
             TermClass::Trigrams => out = terms_of(TEXT, trigram::text_terms(&text_of(value)?)),
@@ -233,6 +243,10 @@ impl TermClass {
                 }
             }
             (TermClass::Hash, _) => TermQuery::term(hash_term(operand)?),
+            (TermClass::Integers, _) => TermClass::Array.query(operator, operand)?,
+            (TermClass::Array, TermOperator::Matches) => conditions::query(Condition::of(operand)?, |word| {
+                Ok(Some(TermQuery::term(value_term(&Datum::Int4(query_int::number(word)?))?)))
+            })?,
             (TermClass::Ranges, _) => ranges::query(operator, operand)?,
             (TermClass::Networks, _) => networks::query(operator, operand)?,
             (TermClass::Paths, _) => paths::query(operator, operand)?,

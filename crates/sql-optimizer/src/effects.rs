@@ -111,6 +111,7 @@ fn leaves_no_trace(name: &str) -> bool {
             | "gen_random_uuid"
             | "gen_salt"
             | "lastval"
+            | "normal_rand"
             | "pg_blocking_pids"
             | "pg_database_size"
             | "pg_get_sequence_data"

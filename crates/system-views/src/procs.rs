@@ -86,6 +86,7 @@ static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("lquery_in", 15484), ("lquery_out", 15485), ("lquery_recv", 15486), ("lquery_send", 15487),
     ("ltxtq_in", 15488), ("ltxtq_out", 15489), ("ltxtq_recv", 15490), ("ltxtq_send", 15491),
     ("cube_in", 15590), ("cube_out", 15591), ("cube_recv", 15592), ("cube_send", 15593),
+    ("bqarr_in", 16000), ("bqarr_out", 16001),
     ("cstring_in", 2292), ("cstring_out", 2293), ("cstring_send", 2501),
     ("regconfigin", 3736), ("regconfigout", 3737), ("regconfigsend", 3739),
     ("regprocedurein", 2212), ("regprocedureout", 2213), ("regproceduresend", 2447),

@@ -14,7 +14,7 @@ pub struct IndexMethod {
     /// What the index stores.
     pub entries: IndexEntries,
     /// The operator class of each key; empty text for the default class. The list is empty if all have the default.
-    /// A class of ltree can be followed by its [options](IndexMethod::class_options).
+    /// A class of ltree or intarray can be followed by its [options](IndexMethod::class_options).
     pub classes: Vec<String>,
     /// The operator of each key, if the index belongs to an exclusion constraint.
     pub exclusion: Vec<String>,
@@ -85,6 +85,9 @@ pub const OPERATOR_CLASSES: &[OperatorClass] = &[
     class(("gin", "tsvector_ops", 10073), ("tsvector", 3614), true, None, Some(TermClass::Lexemes)),
     class(("gin", "gin_trgm_ops", 10200), ("text", 25), false, Some("pg_trgm"), Some(TermClass::Trigrams)),
     class(("gin", "gin_hstore_ops", 10201), ("hstore", 14_598), true, Some("hstore"), Some(TermClass::Keys)),
+    class(("gin", "gin__int_ops", 16_090), ("integer[]", 1007), false, Some("intarray"), Some(TermClass::Array)),
+    class(("gist", "gist__int_ops", 16_091), ("integer[]", 1007), true, Some("intarray"), Some(TermClass::Integers)),
+    class(("gist", "gist__intbig_ops", 16_092), ("integer[]", 1007), false, Some("intarray"), Some(TermClass::Integers)),
     class(("gist", "tsvector_ops", 10072), ("tsvector", 3614), true, None, Some(TermClass::Lexemes)),
     class(("gist", "tsquery_ops", 10075), ("tsquery", 3615), true, None, None),
     class(("gist", "range_ops", 10078), ("anyrange", 3831), true, None, Some(TermClass::Ranges)),

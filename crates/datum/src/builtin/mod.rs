@@ -104,6 +104,7 @@ builtins! {
     Ltxtquery => crate::extensions::ltree::ltxtquery::LTXTQUERY,
     Cube => crate::extensions::cube::CUBE,
     Earth => crate::extensions::cube::earth::EARTH,
+    QueryInt => crate::extensions::query_int::QUERY_INT,
 }
 
 /// An input function: from text to the bytes of a value.

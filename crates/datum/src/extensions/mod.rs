@@ -5,9 +5,11 @@
 //! Descriptors and rows contain the OIDs of types, and GRANT stores those of functions: never change one.
 
 pub mod citext;
+pub mod condition;
 pub mod cube;
 pub mod hstore;
 pub mod ltree;
+pub mod query_int;
 pub mod vector;
 
 use crate::builtin::Builtin;
@@ -67,8 +69,16 @@ pub const EARTHDISTANCE: Extension = Extension {
     ..trusted(16, "earthdistance", "1.2", "calculate great-circle distances on the surface of the Earth")
 };
 
+/// intarray.
+pub const INTARRAY: Extension =
+    trusted(20, "intarray", "1.5", "functions, operators, and index support for 1-D arrays of integers");
+
+/// tablefunc. Its types, and its functions that run queries, are descriptors (`catalog::tablefunc`).
+pub const TABLEFUNC: Extension =
+    trusted(21, "tablefunc", "1.0", "functions that manipulate whole tables, including crosstab");
+
 /// The types of all extensions.
-const TYPES: [Builtin; 10] = [
+const TYPES: [Builtin; 11] = [
     Builtin::Citext,
     Builtin::Hstore,
     Builtin::Vector,
@@ -79,6 +89,7 @@ const TYPES: [Builtin; 10] = [
     Builtin::Ltxtquery,
     Builtin::Cube,
     Builtin::Earth,
+    Builtin::QueryInt,
 ];
 
 /// All extensions, in the order of their blocks.
@@ -99,6 +110,8 @@ pub static EXTENSIONS: &[Extension] = &[
     LTREE,
     CUBE,
     EARTHDISTANCE,
+    INTARRAY,
+    TABLEFUNC,
 ];
 
 /// What a [`Extension::qualifier`] begins with. No schema can have such a name.

@@ -40,6 +40,8 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::extensions::vector::registry::PART,
     &crate::search::registry::PART,
     &crate::extensions::fuzzy::PART,
+    &crate::extensions::intarray::PART,
+    &crate::extensions::tablefunc::PART,
     &crate::extensions::registry::PART,
     &crate::extensions::ltree::registry::PART,
     &crate::extensions::cube::registry::PART,

@@ -7,8 +7,8 @@
 //! The descendants of a path are a span of terms, and its ancestors are single terms. The labels serve ltxtquery, and the
 //! parts of an lquery that follow its fixed prefix.
 
+use datum::extensions::condition::Condition;
 use datum::extensions::ltree::lquery::{Level, Pattern};
-use datum::extensions::ltree::ltxtquery::{Node, Search};
 use datum::extensions::ltree::{LABEL_END, Path, Word};
 use datum::text::lower;
 use datum::{Datum, Result};
@@ -59,7 +59,7 @@ pub(super) fn query(operator: TermOperator, operand: &Datum) -> Result<TermQuery
 fn of_one(operator: TermOperator, operand: &Datum) -> Result<TermQuery> {
     Ok(match operator {
         TermOperator::Like => of_pattern(Pattern::of(operand)?)?,
-        TermOperator::Matches => of_search(Search::of(operand)?)?,
+        TermOperator::Matches => of_search(Condition::of(operand)?)?,
         TermOperator::ContainedIn => below(Path::of(operand)?),
         TermOperator::Contains => {
             let path = Path::of(operand)?;
@@ -111,20 +111,11 @@ fn of_level(level: Level<'_>) -> Option<TermQuery> {
     (level.low > 0 && !level.is_negated && !words.is_empty()).then_some(TermQuery::Or(words))
 }
 
-fn of_search(search: Search<'_>) -> Result<TermQuery> {
+fn of_search(search: Condition<'_>) -> Result<TermQuery> {
     if search.nodes() > NODES_MAX {
         return Ok(TermQuery::All);
     }
-    let found = search.fold(|node: Node<'_, Option<TermQuery>>| {
-        Ok(match node {
-            Node::Word(_, word) => of_word(word),
-            Node::And(Some(left), Some(right)) => Some(TermQuery::And(vec![left, right])),
-            Node::And(left, right) => left.or(right),
-            Node::Or(Some(left), Some(right)) => Some(TermQuery::Or(vec![left, right])),
-            Node::Or(..) | Node::Not(_) => None,
-        })
-    })?;
-    Ok(found.unwrap_or(TermQuery::All))
+    super::conditions::query(search, |shown| Ok(of_word(Word::read(shown))))
 }
 
 /// `None` for a word that matches parts of labels.

@@ -66,7 +66,13 @@ impl Binder<'_> {
         };
         let is_own =
             |ty: &Type| operator.function.args.contains(&ArgType::Exact(*ty)) && extension.has(ty.oid());
-        (schema.is_none() && operands.iter().any(is_own)) || self.reached(extension, schema).is_some()
+        // Stored text names the extension of an operator, unless it is older than intarray. So `a @> b` in a check keeps
+        // its meaning when intarray is created.
+        let means_built_in = schema.is_none()
+            && extensions::INTARRAY.has(operator.oid)
+            && (self.stored_text || self.own_definition().is_some_and(|it| it.prefers_trusted()));
+        (schema.is_none() && operands.iter().any(is_own))
+            || (!means_built_in && self.reached(extension, schema).is_some())
     }
 
     /// Records that the statement uses a member, if the OID is that of one. `name` is where the text names it: the
@@ -174,16 +180,18 @@ impl Binder<'_> {
 
 /// The function for a call by its name. A distance of pgvector is a copy without its operator: as in PostgreSQL, only the
 /// operator searches a vector index. A leaseholder finds the original, which computes the same.
+/// `icount` and `idx` of intarray are such copies too, so that definitions show them as they were written.
 pub(super) fn called_by_name(function: &'static Function) -> &'static Function {
-    fn is_distance(function: &Function) -> bool {
-        extensions::VECTOR.has(function.oid)
-            && matches!(function.operator, Some("<->" | "<#>" | "<=>" | "<~>"))
+    fn keeps_name(function: &Function) -> bool {
+        (extensions::VECTOR.has(function.oid)
+            && matches!(function.operator, Some("<->" | "<#>" | "<=>" | "<~>")))
+            || (extensions::INTARRAY.has(function.oid) && function.operator == Some("#"))
     }
     static COPIES: LazyLock<Vec<Function>> = LazyLock::new(|| {
-        let distances = function::all_functions().iter().filter(|function| is_distance(function));
-        distances.map(|function| Function { operator: None, ..function.clone() }).collect()
+        let kept = function::all_functions().iter().filter(|function| keeps_name(function));
+        kept.map(|function| Function { operator: None, ..function.clone() }).collect()
     });
-    if !is_distance(function) {
+    if !keeps_name(function) {
         return function;
     }
     COPIES.iter().find(|copy| copy.oid == function.oid).unwrap_or(function)

@@ -4,7 +4,7 @@
 //!   Top.Science   is stored as   T o p 01 S c i e n c e 01
 //! ```
 //! The byte that ends a label sorts before all characters of labels. So the bytes sort as the paths do, and the bytes of
-//! a path are a prefix of those of its descendants. [`lquery`] and [`ltxtquery`] describe their own bytes.
+//! a path are a prefix of those of its descendants. [`lquery`] and [`super::condition`] describe their own bytes.
 
 pub mod lquery;
 pub mod ltxtquery;

@@ -20,7 +20,7 @@ pub struct Word<'a> {
 
 impl<'a> Word<'a> {
     /// Reads a word such as `astro@*`.
-    pub(super) fn read(written: &'a str) -> Word<'a> {
+    pub fn read(written: &'a str) -> Word<'a> {
         let text = written.trim_end_matches(MODIFIERS);
         let [by_parts, ignores_case, is_prefix] = MODIFIERS.map(|it| written[text.len()..].contains(it));
         Word { text, by_parts, ignores_case, is_prefix }

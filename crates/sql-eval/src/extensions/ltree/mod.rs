@@ -5,9 +5,9 @@ pub(crate) mod registry;
 
 use datum::builtin::Builtin;
 use datum::error::{Error, Result, invalid, sqlstate};
+use datum::extensions::condition::Condition;
 use datum::extensions::ltree::lquery::Pattern;
-use datum::extensions::ltree::ltxtquery::Search;
-use datum::extensions::ltree::{Path, parse};
+use datum::extensions::ltree::{Path, ltxtquery, parse};
 use datum::{Datum, interrupt};
 
 use crate::expr::EvalContext;
@@ -92,7 +92,7 @@ fn fits(path: Path<'_>, pattern: &Datum) -> Result<bool> {
 }
 
 fn is_found(path: Path<'_>, search: &Datum) -> Result<bool> {
-    Search::of(search)?.matches(path)
+    ltxtquery::matches(Condition::of(search)?, path)
 }
 
 fn read(text: &str) -> Result<Datum> {

@@ -1,7 +1,7 @@
 //! The table of the functions and aggregates that PostgreSQL 16 to 18 have added.
 
 mod arrays;
-mod numbers;
+pub(crate) mod numbers;
 mod strings;
 mod uuids;
 

@@ -37,7 +37,7 @@ fn gamma(x: f64) -> Result<f64> {
 }
 
 /// The method of Box and Muller. The mean and the standard deviation may be left out.
-pub(super) fn random_normal(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
+pub(crate) fn random_normal(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
     let mean = args.first().map_or(Ok(0.0), get::f8)?;
     let deviation = args.get(1).map_or(Ok(1.0), get::f8)?;
     let radius = (-2.0 * (1.0 - ctx.session.random()).ln()).sqrt();

@@ -100,6 +100,8 @@ fn check_operator(symbol: &str, ty: Type, is_btree: bool) -> Result<()> {
     let is_member = match symbol {
         "=" => true,
         "<>" => !is_btree && range::family(ty).is_none(),
+        // The only GiST classes of this type are those of intarray.
+        "&&" if ty == Type::Array(&Type::Int4) => !is_btree,
         "&&" | "-|-" | "~=" => !is_btree && matches!(ty, Type::Builtin(_) | Type::Range(_)),
         _ => {
             let message = format!("operator {symbol}({ty},{ty}) is not commutative");

@@ -134,16 +134,16 @@ impl Binder<'_> {
     }
 }
 
-/// A GiST class of ltree with its `siglen`, if that is given. The options of other classes are not stored.
+/// A GiST class of ltree or intarray with its option, if that is given. The options of other classes are not stored.
 fn with_options(class: &str, options: &[(String, String)]) -> Result<Option<String>> {
-    if !matches!(class, "gist_ltree_ops" | "gist__ltree_ops") {
+    if !matches!(class, "gist_ltree_ops" | "gist__ltree_ops" | "gist__int_ops" | "gist__intbig_ops") {
         return Ok(None);
     }
-    let Some((_, siglen)) = super::vector_index::parameters(class, options)?.pop() else { return Ok(None) };
-    if class == "gist_ltree_ops" && siglen.parse::<u32>().is_ok_and(|bytes| !bytes.is_multiple_of(4)) {
+    let Some((name, value)) = super::vector_index::parameters(class, options)?.pop() else { return Ok(None) };
+    if class == "gist_ltree_ops" && value.parse::<u32>().is_ok_and(|bytes| !bytes.is_multiple_of(4)) {
         return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, "siglen value must be a multiple of 4"));
     }
-    Ok(Some(format!("{class} (siglen='{siglen}')")))
+    Ok(Some(format!("{class} ({name}='{value}')")))
 }
 
 /// What an index with another method than `btree` stores for keys of these types.

@@ -1,5 +1,5 @@
 //! The storage parameters of `USING hnsw` and `USING ivfflat`. Those of pgvector are only checked, and kept for dumps.
-//! So is the option `siglen` of the operator classes of ltree.
+//! So are the options of the operator classes of ltree and intarray.
 
 use std::ops::RangeInclusive;
 
@@ -7,12 +7,14 @@ use datum::Result;
 use datum::error::invalid;
 
 /// Each parameter with its method or operator class, and the values that PostgreSQL allows.
-const PARAMETERS: [(&str, &str, RangeInclusive<i64>); 5] = [
+const PARAMETERS: [(&str, &str, RangeInclusive<i64>); 7] = [
     ("hnsw", "m", 2..=100),
     ("hnsw", "ef_construction", 4..=1000),
     ("ivfflat", "lists", 1..=32_768),
     ("gist_ltree_ops", "siglen", 4..=2024),
     ("gist__ltree_ops", "siglen", 1..=2024),
+    ("gist__int_ops", "numranges", 1..=252),
+    ("gist__intbig_ops", "siglen", 1..=2024),
 ];
 
 /// The parameters of this method or operator class, with their values as plain numbers or Booleans.
