@@ -41,6 +41,7 @@ pub mod system_rows;
 pub mod system_tables;
 mod table_layout;
 mod table_spans;
+pub mod tablefunc;
 #[doc(hidden)]
 pub mod testing;
 pub mod text_search;

@@ -733,6 +733,13 @@ impl Ddl<'_> {
             let dependents: Vec<Dependent> = content.iter().map(|id| Dependent::Relation(*id)).collect();
             return Err(self.refuse(&format!("schema {name}"), &dependents));
         }
+        // Members that are descriptors can go only with their extension.
+        let (first, extensions): (Vec<_>, Vec<_>) =
+            extensions.into_iter().partition(|it| it.name == datum::extensions::TABLEFUNC.name);
+        for extension in first {
+            along.push(self.describe(extension.id));
+            self.drop_extension(&extension, true, along).await?;
+        }
         let mut named: BTreeSet<DescriptorId> = content.iter().copied().collect();
         for id in content {
             if self.catalog().get(id).is_some() {

@@ -89,7 +89,7 @@ impl Ddl<'_> {
                 self.notice(sqlstate::SUCCESSFUL_COMPLETION, message);
                 Ok(())
             }
-            ExtensionChange::SetSchema { name, schema } => self.move_extension(name, schema),
+            ExtensionChange::SetSchema { name, schema } => self.move_extension(name, schema).await,
             ExtensionChange::Drop { names, if_exists, cascade } => {
                 let mut along = Vec::new();
                 // An extension goes before the one that it requires.
@@ -226,21 +226,26 @@ impl Ddl<'_> {
         let (id, database, owner) = (self.next_id().await?, self.database(), self.user());
         let created = ExtensionDescriptor { id, database, schema, name: name.to_owned(), owner };
         self.put(id, Descriptor::Extension(Arc::new(created)))?;
+        if name == extensions::TABLEFUNC.name {
+            self.create_tablefunc_members(schema).await?;
+        }
         self.set_comment(id, Some(extension.comment)).await
     }
 
-    fn move_extension(&mut self, name: &str, schema: &str) -> Result<()> {
+    async fn move_extension(&mut self, name: &str, schema: &str) -> Result<()> {
         let (old, schema) = (self.own_extension(name)?, self.schema_for_extension(Some(schema))?);
         self.rights().require(schema, Privileges::CREATE)?;
         if schema == old.schema {
             return Ok(());
         }
         self.check_members_are_free(name, schema)?;
+        let members = self.catalog().stored_members(old.id);
         let new_home = self.catalog().schema_by_id(schema).map_or("", |schema| &schema.name);
         let change = sql::Renaming::Home { id: old.id, schema: new_home };
         let views = self.rename_in_views(self.views_over(old.id), change)?;
         self.put(old.id, Descriptor::Extension(Arc::new(ExtensionDescriptor { schema, ..(*old).clone() })))?;
-        self.put_views(views)
+        self.put_views(views)?;
+        self.move_members(&members, schema).await
     }
 
     /// Removes an extension. With `cascade`, also the objects that use it.
@@ -280,7 +285,9 @@ impl Ddl<'_> {
                 self.drop_extension_user(table, dependent, along).await?;
             }
         }
-        self.remove(dropped.id)
+        let members = self.catalog().stored_members(dropped.id);
+        self.remove(dropped.id)?;
+        self.drop_members(&members, cascade, along).await
     }
 
     async fn drop_extension_user(

@@ -60,6 +60,7 @@ mod statistics;
 mod stored_queries;
 mod subscriptions;
 mod table_options;
+mod tablefunc;
 mod templates;
 mod temporary;
 mod triggers;
@@ -389,6 +390,7 @@ impl Ddl<'_> {
 
     /// Removes an object and its attachments.
     pub fn remove(&mut self, id: DescriptorId) -> Result<()> {
+        self.refuse_to_drop_member(id)?;
         self.remove_attachments(id)?;
         self.tx.remove(id)
     }
@@ -400,6 +402,7 @@ impl Ddl<'_> {
 
     /// Writes a descriptor. The privileges on an object follow its owner.
     pub fn put(&mut self, id: DescriptorId, descriptor: Descriptor) -> Result<()> {
+        self.refuse_to_change_member(id, &descriptor)?;
         let before = self.owner_of(id);
         self.tx.put_descriptor(id, descriptor)?;
         self.follow_owner(id, before)

@@ -86,7 +86,7 @@ impl Ddl<'_> {
     }
 
     /// The routine of the catalog with the same schema, name and input types.
-    fn same_signature(&self, routine: &RoutineDescriptor) -> Option<Arc<RoutineDescriptor>> {
+    pub(super) fn same_signature(&self, routine: &RoutineDescriptor) -> Option<Arc<RoutineDescriptor>> {
         let named = self.catalog().routines_named(routine.schema, &routine.name);
         named.into_iter().find(|other| other.database == routine.database && other.has_inputs_of(routine))
     }

@@ -253,7 +253,9 @@ pub fn exclusion_constraint(table: &TableDescriptor, index: &IndexDescriptor, st
         let options = index.method.class_options(at);
         // Without its schema, the `&&` of intarray would be that of all arrays.
         let is_of_intarray = symbol == "&&"
-            && index.key_types(table).is_some_and(|types| types.get(at) == Some(&datum::Type::Array(&datum::Type::Int4)));
+            && index
+                .key_types(table)
+                .is_some_and(|types| types.get(at) == Some(&datum::Type::Array(&datum::Type::Int4)));
         let names = style.names.filter(|_| is_of_intarray);
         let schema = names.and_then(|names| names.extension_schema(&datum::extensions::INTARRAY));
         let symbol = schema.map_or_else(|| symbol.clone(), |schema| format!("OPERATOR({schema}.{symbol})"));

@@ -138,7 +138,8 @@ impl TermClass {
             | (Array, "arraycontained" | "_int_contained", false)
             | (Jsonb | JsonbPath, "jsonb_contains", true)
             | (Jsonb | JsonbPath, "jsonb_contained", false) => TermOperator::Contains,
-            (Array, "arraycontained" | "_int_contained", true) | (Array, "arraycontains" | "_int_contains", false) => TermOperator::ContainedIn,
+            (Array, "arraycontained" | "_int_contained", true)
+            | (Array, "arraycontains" | "_int_contains", false) => TermOperator::ContainedIn,
             (Array, "arrayoverlap" | "_int_overlap", _) => TermOperator::Overlaps,
             (Array, "boolop", true) | (Array, "rboolop", false) => TermOperator::Matches,
             (Array, "array_eq", _) => TermOperator::Compare(Comparison::Eq),
@@ -244,9 +245,11 @@ impl TermClass {
             }
             (TermClass::Hash, _) => TermQuery::term(hash_term(operand)?),
             (TermClass::Integers, _) => TermClass::Array.query(operator, operand)?,
-            (TermClass::Array, TermOperator::Matches) => conditions::query(Condition::of(operand)?, |word| {
-                Ok(Some(TermQuery::term(value_term(&Datum::Int4(query_int::number(word)?))?)))
-            })?,
+            (TermClass::Array, TermOperator::Matches) => {
+                conditions::query(Condition::of(operand)?, |word| {
+                    Ok(Some(TermQuery::term(value_term(&Datum::Int4(query_int::number(word)?))?)))
+                })?
+            }
             (TermClass::Ranges, _) => ranges::query(operator, operand)?,
             (TermClass::Networks, _) => networks::query(operator, operand)?,
             (TermClass::Paths, _) => paths::query(operator, operand)?,

@@ -498,6 +498,12 @@ pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
         for (class, member) in super::extensions::members(found.extension).filter(is_wanted) {
             edges.push(Object(class, DescriptorId(member), 0), extension, MEMBER);
         }
+        let stored = ctx.catalog.snapshot.stored_members(found.id);
+        let types = stored.types.iter().flat_map(|ty| [(TYPE, ty.id.0), (TYPE, ty.array_id.0)]);
+        let routines = stored.routines.iter().map(|routine| (PROC, routine.id.0));
+        for (class, member) in types.chain(routines).filter(is_wanted) {
+            edges.push(Object(class, DescriptorId(member), 0), extension, MEMBER);
+        }
     }
     for sequence in ctx.objects.sequences() {
         edges.sequence(sequence);

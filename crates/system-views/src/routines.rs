@@ -13,6 +13,7 @@ type Row = Vec<(&'static str, Datum)>;
 
 /// The OIDs in pg_language.
 const INTERNAL: u32 = 12;
+const C: u32 = 13;
 const SQL: u32 = 14;
 pub(super) const PLPGSQL: u32 = 13_577;
 
@@ -43,7 +44,11 @@ pub(super) fn pg_proc(ctx: &VirtualContext<'_>, rows: &mut Rows) {
             Volatility::Stable => "s",
             Volatility::Volatile => "v",
         };
-        let language = if routine.language == Language::Sql { SQL } else { PLPGSQL };
+        let language = match routine.language {
+            Language::Sql => SQL,
+            Language::PlPgSql => PLPGSQL,
+            Language::C => C,
+        };
         let source = if routine.has_standard_body { "" } else { &routine.body };
         let (kind, language, source, volatility) = match routine.kind {
             RoutineKind::Function => ("f", language, source, volatility),

@@ -97,6 +97,8 @@ pub enum Language {
     Sql,
     /// PL/pgSQL.
     PlPgSql,
+    /// Code that is built in, which the body names. Only the functions of [`crate::tablefunc`] have it.
+    C,
 }
 
 /// A parameter of a routine.
@@ -254,7 +256,7 @@ impl RoutineKind {
 impl Language {
     /// The language of this name.
     pub fn named(name: &str) -> Option<Language> {
-        [Language::Sql, Language::PlPgSql].into_iter().find(|language| language.name() == name)
+        [Language::Sql, Language::PlPgSql, Language::C].into_iter().find(|language| language.name() == name)
     }
 
     /// Its name in pg_language.
@@ -262,6 +264,7 @@ impl Language {
         match self {
             Language::Sql => "sql",
             Language::PlPgSql => "plpgsql",
+            Language::C => "c",
         }
     }
 }

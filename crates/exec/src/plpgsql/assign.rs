@@ -159,12 +159,7 @@ impl Interpreter<'_, '_> {
                 Expr::Const(datum::text::from_text(&text, to.ty.into(), &session.format)?, to.ty)
             }
         };
-        let base = ColumnType::with_typmod(to.ty, to.typmod.max(-1));
-        let mut converted = Expr::Cast { expr: Box::new(source), to: base, explicit: false };
-        if to.named_domain().is_some() {
-            converted = sql_eval::domains::check_call(converted, to, false, "");
-        }
-        self.frame.eval(&converted, &[]).await
+        self.frame.fit(source, to).await
     }
 
     fn user_cast(&mut self, value: &Value, to: Type) -> Result<Option<Expr>> {
@@ -199,15 +194,6 @@ impl Interpreter<'_, '_> {
 
     /// The text format of a value that is not NULL.
     pub(super) fn format(&mut self, value: &Value) -> Result<String> {
-        if let (Datum::Text(text), true) = (&value.datum, value.ty != Type::Char) {
-            return Ok(text.to_string());
-        }
-        datum::value_limit::check_quoting(&value.datum)?;
-        let session = self.frame.session();
-        if !datum::text::objects::may_have_names(value.ty) {
-            return Ok(datum::text::to_string(&value.datum, value.ty, &session.format));
-        }
-        let named = system_views::named_object(&session.catalog, value.ty, &value.datum);
-        Ok(datum::text::to_string(&named, value.ty, &session.format))
+        self.frame.format(&value.datum, value.ty)
     }
 }

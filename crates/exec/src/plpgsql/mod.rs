@@ -36,6 +36,7 @@ use sql_plpgsql::{Header, Parameter, Program};
 use self::checks::Check;
 use self::compiled::CompiledRoutine;
 use self::queries::Plan;
+pub(crate) use self::queries::in_sql;
 use self::variables::FieldCollations;
 use crate::session::Frame;
 

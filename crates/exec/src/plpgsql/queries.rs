@@ -332,7 +332,7 @@ fn wrong_row_count(outcome: &Outcome, needs_one: bool, allows_one: bool) -> Opti
 }
 
 /// Tells in an error which SQL has failed: as the internal query if the error has a position, else in CONTEXT.
-pub(super) fn in_sql(error: Error, form: Form, parsed: &Parsed) -> Error {
+pub(crate) fn in_sql(error: Error, form: Form, parsed: &Parsed) -> Error {
     match error.fields().position {
         Some(_) => error.in_query(parsed.source()),
         None => error.within(sql_line(form, parsed.source())),

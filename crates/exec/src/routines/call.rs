@@ -79,6 +79,7 @@ async fn dispatch(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Da
         _ if call.routine.aggregate.is_some() => super::aggregate::call(frame, call).await,
         Language::Sql => super::sql_body::call(frame, call).await,
         Language::PlPgSql => crate::plpgsql::call(frame, call).await,
+        Language::C => Box::pin(super::tablefunc::call(frame, call)).await,
     }
 }
 

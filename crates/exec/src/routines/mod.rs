@@ -12,6 +12,7 @@
 mod aggregate;
 pub(crate) mod call;
 mod sql_body;
+mod tablefunc;
 
 use catalog::{DescriptorId, Language, RoutineDescriptor};
 use datum::{Datum, Result};
@@ -46,6 +47,7 @@ impl RoutineRunner for Languages {
         match routine.language {
             Language::Sql => sql_body::validate(routine, session),
             Language::PlPgSql => crate::plpgsql::validate(routine, session),
+            Language::C => Ok(()),
         }
     }
 }

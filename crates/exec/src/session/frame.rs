@@ -6,6 +6,7 @@
 
 mod execute;
 mod rounds;
+mod values;
 
 use std::any::Any;
 use std::sync::Arc;
@@ -287,7 +288,8 @@ impl<'a> Frame<'a> {
             StatementKind::Execute => Some(Box::pin(self.target_of_execute(planned, &params)).await?),
             _ => None,
         };
-        let (planned, params) = target.as_ref().map_or((planned, params), |(own, values)| (own, values.clone()));
+        let (planned, params) =
+            target.as_ref().map_or((planned, params), |(own, values)| (own, values.clone()));
         let result = self.run_to(planned, params, max_rows).await;
         self.session.audit_in_routine(&planned.prepared, result.as_ref().err());
         self.followed(result).await
@@ -395,7 +397,9 @@ impl<'a> Frame<'a> {
             Some(Statement::Copy(_)) => {
                 return refused("cannot COPY to/from client in a function".to_owned());
             }
-            Some(Statement::Discard(_) | Statement::SetTransaction { .. }) => return refused(format!("{tag} in a function is not supported")),
+            Some(Statement::Discard(_) | Statement::SetTransaction { .. }) => {
+                return refused(format!("{tag} in a function is not supported"));
+            }
             _ => {}
         }
         let reads = planned.bound.query.as_ref().is_some_and(|query| !query.writes);
@@ -488,7 +492,8 @@ impl<'a> Frame<'a> {
             StatementKind::Execute => Some(Box::pin(self.target_of_execute(planned, &params)).await?),
             _ => None,
         };
-        let (planned, params) = target.as_ref().map_or((planned, params), |(own, values)| (own, values.clone()));
+        let (planned, params) =
+            target.as_ref().map_or((planned, params), |(own, values)| (own, values.clone()));
         // The cursor keeps the values when their variables change.
         let mut params_memory = VariableMemory::new(self.session.shared.clone());
         for (at, value) in params.iter().enumerate() {

@@ -23,7 +23,8 @@ use crate::functions::scalars;
 use crate::functions::type_io::{PLAIN, output, read};
 
 /// What intarray adds to the registry.
-pub(crate) static PART: Part = Part { functions: FUNCTIONS, operators: OPERATORS, sets: &[], aggregates: &[] };
+pub(crate) static PART: Part =
+    Part { functions: FUNCTIONS, operators: OPERATORS, sets: &[], aggregates: &[] };
 
 const INTS: ArgType = Exact(Type::Array(&Type::Int4));
 const QUERY: ArgType = Exact(Type::Builtin(Builtin::QueryInt));
@@ -157,7 +158,12 @@ fn shortened(array: &Array, numbers: Vec<i32>) -> Result<Datum> {
         return list(numbers);
     }
     let inner = array.inner.iter().map(|dimension| Dimension { len: 1, ..*dimension }).collect();
-    Ok(Datum::Array(Arc::new(Array { element: Type::Int4, lower: array.lower, inner, items: values(numbers)? })))
+    Ok(Datum::Array(Arc::new(Array {
+        element: Type::Int4,
+        lower: array.lower,
+        inner,
+        items: values(numbers)?,
+    })))
 }
 
 /// The result has the same dimensions. As in PostgreSQL, the direction is checked only if there is something to sort.

@@ -40,8 +40,11 @@ impl Frame<'_> {
         let (prepared, values) = self.session.execute_target(name, args, params).await?;
         let create = args.table_from(prepared.parsed.as_ref())?;
         // The protocol can prepare any statement.
-        let Some(parsed) = prepared.parsed.as_ref().filter(|parsed| parsed.kind() != StatementKind::Execute) else {
-            return Err(Error::unsupported("EXECUTE of an empty statement or of another EXECUTE in a function"));
+        let Some(parsed) = prepared.parsed.as_ref().filter(|parsed| parsed.kind() != StatementKind::Execute)
+        else {
+            return Err(Error::unsupported(
+                "EXECUTE of an empty statement or of another EXECUTE in a function",
+            ));
         };
         self.follow_catalog().await?;
         let bound = self.session.bind_prepared(&prepared).await?;

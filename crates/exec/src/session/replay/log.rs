@@ -237,7 +237,9 @@ impl Log {
             StepKind::Run { portal, .. } => portal.bytes(),
             StepKind::Bound(spec) => spec.bytes(),
             StepKind::Closed(name) => name.len() as u64,
-            StepKind::Statements(StatementChange::Add(name, prepared)) => (name.len() + prepared.text.len()) as u64,
+            StepKind::Statements(StatementChange::Add(name, prepared)) => {
+                (name.len() + prepared.text.len()) as u64
+            }
             StepKind::Statements(StatementChange::Remove(name)) => name.len() as u64,
             StepKind::Statements(StatementChange::RemoveAll) => 0,
             // Counted when the data arrived.

@@ -173,7 +173,8 @@ impl Start {
 }
 
 fn lasting(cx: &mut Cx<'_>) -> (u64, usize, u64) {
-    let prepared = cx.state.session.shared.routines.statement_changes.load(std::sync::atomic::Ordering::Relaxed);
+    let prepared =
+        cx.state.session.shared.routines.statement_changes.load(std::sync::atomic::Ordering::Relaxed);
     (cx.tx.catalog_writes(), cx.state.session.shared.advisory.calls(), prepared)
 }
 

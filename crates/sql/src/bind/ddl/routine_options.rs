@@ -11,7 +11,7 @@ use super::routine::invalid_definition;
 use crate::parse::ast::{Pos, RoutineOption};
 
 pub(super) fn language_named(name: &str) -> Result<Language> {
-    Language::named(name).ok_or_else(|| match name {
+    Language::named(name).filter(|language| *language != Language::C).ok_or_else(|| match name {
         "c" | "internal" => Error::unsupported(format!("LANGUAGE {name}")).hint("Use sql or plpgsql."),
         _ => Error::new(sqlstate::UNDEFINED_OBJECT, format!("language \"{name}\" does not exist")),
     })
