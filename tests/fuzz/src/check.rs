@@ -13,6 +13,7 @@ const INTERNAL_IN_POSTGRESQL: &[&str] = &[
     "unsupported lquery version number",
     "unsupported ltxtquery version number",
     "unrecognized pgoutput option",
+    "querytree is no longer implemented",
 ];
 
 /// Text as it can come from a client: UTF-8 without zero bytes.
