@@ -24,6 +24,7 @@ mod database_options;
 mod domains;
 mod drop;
 mod event_report;
+mod extension_alternatives;
 mod extensions;
 mod grants;
 mod impact;
