@@ -356,6 +356,7 @@ impl Cx<'_> {
         match operation {
             _ if self.state.dry_run.is_some() => return Err(dry_run::stopped()),
             AsyncOperation::Routine => self.state.calls.runner.call_function(self).await?,
+            AsyncOperation::CheckRoutine => self.state.calls.runner.check_routine(self).await?,
             AsyncOperation::LargeObject => {
                 self.tx.open_objects.is_used = true;
                 crate::large_objects::call(self).await?;

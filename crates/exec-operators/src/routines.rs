@@ -33,6 +33,9 @@ pub trait RoutineRunner: Sync {
     /// Fires the event triggers for an event inside of a statement.
     fn fire_event<'a>(&self, cx: &'a mut Cx<'_>, event: FiringEvent) -> BoxFuture<'a, Result<()>>;
 
+    /// Makes the call of `holdfast_check_routine` that an expression waits for, and records its rows.
+    fn check_routine<'a>(&self, cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>>;
+
     /// Checks the body of a routine that is being created.
     fn validate(&self, routine: &RoutineDescriptor, session: &StatementSession) -> Result<()>;
 }

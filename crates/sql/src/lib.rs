@@ -93,6 +93,7 @@ pub const SESSION_FUNCTIONS: &[&str] = &[
     "default_to_database_primary_region",
     "follower_read_timestamp",
     "gateway_region",
+    "holdfast_check_routine",
     "holdfast_far_round_trips",
     "holdfast_last_read",
     "holdfast_round_trips",

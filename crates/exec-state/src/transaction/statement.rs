@@ -104,6 +104,8 @@ pub enum AsyncOperation {
     Routine,
     /// A call of a function on large objects. The recorded values have its name and its arguments.
     LargeObject,
+    /// A call of holdfast_check_routine, recorded in the same way.
+    CheckRoutine,
     /// A call of pg_logical_emit_message, recorded in the same way.
     Message,
     /// A call about an idempotency key or the handle of a commit, recorded in the same way.

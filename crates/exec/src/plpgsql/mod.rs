@@ -5,9 +5,11 @@
 //! rows come through the frame, so a replay of the calling statement takes the same path or is detected.
 //!
 //! `statements` and `loops` are the control flow, and `errors` raises and catches. `queries` runs SQL, `variables` binds
-//! its names, `assign` stores values, and `results` makes what the routine returns.
+//! its names, `assign` stores values, and `results` makes what the routine returns. `body_check` binds all
+//! statements without running them.
 
 mod assign;
+mod body_check;
 mod checks;
 mod compiled;
 mod cursors;
@@ -22,7 +24,6 @@ use std::sync::Arc;
 
 use base::memory::Reservation;
 use catalog::{CatalogView, RoutineDescriptor, RoutineKind, RoutineType};
-use datum::builtin::Builtin;
 use datum::value::Array;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use exec_state::basics::api::Severity;
@@ -33,6 +34,7 @@ use exec_state::transaction::StatementSession;
 use parking_lot::Mutex;
 use sql_plpgsql::{Header, Parameter, Program};
 
+pub(crate) use self::body_check::check_statements;
 use self::checks::Check;
 use self::compiled::CompiledRoutine;
 use self::queries::Plan;
@@ -98,13 +100,7 @@ pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result
 
 /// Checks the syntax of a routine that is being created, and the types of its variables.
 pub(crate) fn validate(routine: &RoutineDescriptor, session: &StatementSession) -> Result<()> {
-    let example = |ty: RoutineType| match ty {
-        RoutineType::Polymorphic(which) => {
-            which.given(catalog::Polymorphic::Range, Type::Builtin(Builtin::Int4Range)).unwrap_or(Type::Int4)
-        }
-        RoutineType::EventTrigger => Type::Void,
-        _ => ty.exact().map_or(Type::Record, |ty| session.catalog.present_type(ty)),
-    };
+    let example = |ty: RoutineType| crate::routines::example_type(ty, session);
     let types: Vec<Type> = routine.params.iter().map(|param| example(param.ty)).collect();
     let trigger_row = (routine.returns == RoutineType::Trigger).then_some(Type::Record);
     let program = parse(routine, &types, example(routine.returns), trigger_row, session)?;

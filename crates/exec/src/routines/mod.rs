@@ -11,16 +11,20 @@
 
 mod aggregate;
 pub(crate) mod call;
+mod check;
 mod sql_body;
 mod tablefunc;
 
-use catalog::{DescriptorId, Language, RoutineDescriptor};
-use datum::{Datum, Result};
+use catalog::{DescriptorId, Language, RoutineDescriptor, RoutineType};
+use datum::builtin::Builtin;
+use datum::{Datum, Result, Type};
 use exec_operators::{Cx, Deep, RoutineRunner};
 use exec_state::session::TriggerData;
 use exec_state::session::firing_event::FiringEvent;
 use exec_state::transaction::StatementSession;
 use proto::BoxFuture;
+
+pub(crate) use self::check::{BodyCheck, Piece};
 
 /// Runs routines in SQL and PL/pgSQL for operators, triggers and DDL.
 pub(crate) struct Languages;
@@ -43,11 +47,26 @@ impl RoutineRunner for Languages {
         Box::pin(async move { crate::session::NestedSession::enter(cx)?.session().fire(event).await })
     }
 
+    fn check_routine<'a>(&self, cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
+        check::check_routine(cx)
+    }
+
     fn validate(&self, routine: &RoutineDescriptor, session: &StatementSession) -> Result<()> {
         match routine.language {
             Language::Sql => sql_body::validate(routine, session),
             Language::PlPgSql => crate::plpgsql::validate(routine, session),
             Language::C => Ok(()),
         }
+    }
+}
+
+/// A type that a parameter or a result can have in a call.
+pub(crate) fn example_type(ty: RoutineType, session: &StatementSession) -> Type {
+    match ty {
+        RoutineType::Polymorphic(which) => {
+            which.given(catalog::Polymorphic::Range, Type::Builtin(Builtin::Int4Range)).unwrap_or(Type::Int4)
+        }
+        RoutineType::EventTrigger => Type::Void,
+        _ => ty.exact().map_or(Type::Record, |ty| session.catalog.present_type(ty)),
     }
 }

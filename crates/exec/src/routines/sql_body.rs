@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use sql::{ExpectedResult, Parsed, RoutineParameters, Statement, StatementKind};
 use sql_eval::Expr;
 
+use super::{BodyCheck, Piece};
 use crate::session::{Frame, PlannedStatement};
 
 /// The statements of a routine, each with its last plan.
@@ -66,9 +67,12 @@ async fn plan(frame: &mut Frame<'_>, call: &Invocation<'_>, parsed: &Parsed, is_
         call.types.iter().chain([&call.result]).chain(columns).any(|ty| catalog::is_users(*ty));
     let planned = planned.pinned_if(has_users_types);
     frame.check_allowed(&planned)?;
-    let columns = planned.columns().map(|fields| fields.iter().map(|f| (f.name.clone(), f.ty.ty)).collect());
-    let result = is_last.then(|| result_of(call, columns, &frame.session())).transpose()?;
+    let result = is_last.then(|| result_of(call, columns_of(&planned), &frame.session())).transpose()?;
     Ok(Step { planned, result })
+}
+
+fn columns_of(planned: &PlannedStatement) -> Option<Vec<(String, Type)>> {
+    planned.columns().map(|fields| fields.iter().map(|f| (f.name.clone(), f.ty.ty)).collect())
 }
 
 fn result_of(
@@ -113,6 +117,25 @@ fn within(mut error: Error, routine: &RoutineDescriptor, place: &str) -> Error {
     }
     context.push_str(line.trim_end());
     error
+}
+
+/// Binds all statements of a routine, and its result.
+pub(super) async fn check_statements(check: &mut BodyCheck<'_, '_>, call: &Invocation<'_>) -> Result<()> {
+    let statements = match sql::parse_body(&call.routine) {
+        Ok(statements) => statements,
+        Err(error) => return check.fail_to_parse(error, &call.routine.body),
+    };
+    let parameters = RoutineParameters::new(&call.routine, &call.types);
+    let params = parameters.types();
+    let mut last = None;
+    for parsed in &statements {
+        check.move_to(parsed);
+        last = check.bind(&Piece { parsed, text: parsed.text(), params: &params, variables: &parameters }).await?;
+    }
+    match last.map(|planned| result_of(call, columns_of(&planned), &check.frame.session())) {
+        Some(Err(error)) => check.fail(error, None),
+        _ => Ok(()),
+    }
 }
 
 /// Checks the body of a new routine. With polymorphic parameters, only its syntax can be checked.

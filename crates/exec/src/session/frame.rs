@@ -109,6 +109,15 @@ impl PlannedStatement {
         self.bound.fields.as_ref().map(|fields| fields.as_slice())
     }
 
+    /// The statement, unless it is a query.
+    pub fn utility(&self) -> Option<&Statement> {
+        self.bound.statement.as_ref()
+    }
+
+    pub fn param_count(&self) -> usize {
+        self.bound.params.len()
+    }
+
     /// The procedure, if it is a CALL.
     pub fn called(&self) -> Option<Arc<catalog::RoutineDescriptor>> {
         match &self.bound.statement {
@@ -223,7 +232,6 @@ impl<'a> Frame<'a> {
         params: &[Option<Type>],
         variables: Option<&(dyn Variables + Sync)>,
     ) -> Result<PlannedStatement> {
-        let kind = parsed.kind();
         check_kind(parsed)?;
         if self.volatile {
             self.session.next_snapshot().await?;
@@ -244,12 +252,29 @@ impl<'a> Frame<'a> {
                 break Arc::new(bound);
             }
         };
+        self.planned(parsed, bound)
+    }
+
+    /// Binds a statement that will not run. That takes no lock, and fires no event trigger.
+    pub async fn bind_only(
+        &mut self,
+        parsed: &Parsed,
+        params: &[Option<Type>],
+        variables: Option<&(dyn Variables + Sync)>,
+    ) -> Result<PlannedStatement> {
+        check_kind(parsed)?;
+        let versions = self.session.versions();
+        let bound = self.session.bind_with(parsed, params, versions, variables).await?;
+        self.planned(parsed, Arc::new(bound))
+    }
+
+    fn planned(&mut self, parsed: &Parsed, bound: Arc<Bound>) -> Result<PlannedStatement> {
         let prepared = Arc::new(Prepared::new(Some(parsed.clone()), Vec::new(), parsed.text().to_owned()));
         prepared.keep(&bound);
         Ok(PlannedStatement {
             prepared,
             bound,
-            kind,
+            kind: parsed.kind(),
             txn: self.session.parts()?.0.txn().id(),
             is_pinned: false,
         })

@@ -9,10 +9,31 @@ use sql_eval::function::{self, ArgType, ReturnType, SetFunction};
 use super::replication::REPLICATION_SET_FUNCTIONS;
 
 const OID: ReturnType = ReturnType::Exact(Type::Oid);
+const TEXT: ReturnType = ReturnType::Exact(Type::Text);
+const TEXTS: ReturnType = ReturnType::Exact(Type::Array(&Type::Text));
 const INT8: ReturnType = ReturnType::Exact(Type::Int8);
 
 /// The functions, with PostgreSQL's OIDs where it has them. A name has no overloads.
 pub static SET_FUNCTIONS: &[SetFunction] = &[
+    SetFunction {
+        name: "holdfast_check_routine",
+        oid: 12941,
+        args: &[ArgType::Exact(Type::RegProcedure)],
+        variadic: false,
+        columns: &[
+            ("line", ReturnType::Exact(Type::Int4)),
+            ("level", TEXT),
+            ("sqlstate", TEXT),
+            ("message", TEXT),
+            ("hint", TEXT),
+            ("statement", TEXT),
+            ("variable_names", TEXTS),
+            ("variable_types", TEXTS),
+        ],
+        strict: true,
+        volatility: Volatility::Volatile,
+        eval: |args, context| session_rows("holdfast_check_routine", args, context),
+    },
     SetFunction {
         name: "holdfast_last_read",
         oid: 12940,

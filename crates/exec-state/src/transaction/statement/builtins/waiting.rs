@@ -1,13 +1,15 @@
-//! Functions that wait: advisory locks and sleeps.
+//! Functions that wait: advisory locks, sleeps, and the check of a routine.
 
 use std::time::Duration;
 
 use datum::{Datum, Result};
 
 use super::definition::{Call, SessionFunction, function, unsupported};
+use crate::transaction::statement::AsyncOperation;
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[
+    function("holdfast_check_routine", check_routine),
     function("pg_advisory_lock", advisory),
     function("pg_advisory_lock_shared", advisory),
     function("pg_advisory_unlock", advisory),
@@ -23,6 +25,10 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_sleep_for", pg_sleep_for),
     function("pg_sleep_until", pg_sleep_until),
 ];
+
+fn check_routine(call: &Call<'_>) -> Result<Datum> {
+    call.session.call_in_transaction(AsyncOperation::CheckRoutine, call.name, call.args)
+}
 
 fn advisory(call: &Call<'_>) -> Result<Datum> {
     call.session.advisory(call.name, call.args)
