@@ -128,7 +128,7 @@ def test_mv1_all_problems_are_listed_before_anything_is_copied(move, one_node):
                        CREATE FUNCTION lost() RETURNS xml[] LANGUAGE sql AS $$SELECT xpath('/a', '<a/>')$$""")
     databases = one_node.rows("pg_database")
     output = move.run("check", 3)
-    assert all(text in output for text in ("refuses CREATE RULE quiet", "refuses CREATE FOREIGN DATA WRAPPER far", "public.lost()"))
+    assert all(text in output for text in ("refuses CREATE RULE quiet", "refuses CREATE FOREIGN DATA WRAPPER far", "line 1 of public.lost() fails"))
     assert one_node.rows("pg_database") == databases
     assert "refuses CREATE RULE quiet" in move.run("start", 3)
     assert move.target.run("SELECT to_regclass('orders'), to_regrole('app')") == [(None, None)] and move.leftovers() == []

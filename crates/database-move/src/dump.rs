@@ -148,6 +148,10 @@ async fn run(
     ]);
     command.arg(source.address.connection_string(Recipient::Program)?);
     command.envs(source.address.password().map(|password| ("PGPASSWORD", password)));
+    if source.is_untracked {
+        let options = std::env::var("PGOPTIONS").unwrap_or_default();
+        command.env("PGOPTIONS", format!("{options} -c pg_stat_statements.track=none"));
+    }
     let output =
         command.output().await.with_context(|| format!("cannot run {}. {advice}", program.display()))?;
     let complaint = String::from_utf8_lossy(&output.stderr).trim().to_owned();

@@ -1,7 +1,8 @@
 //! `holdfast move`: moves a database from PostgreSQL to Holdfast while its application runs.
 //!
 //! ```text
-//!   check     `source_checks`, `role_merges`, and a trial of the `dump` that is rolled back
+//!   check     `source_checks`, `role_merges`, and a trial of the `dump` that is rolled back;
+//!             in the trial, a `probe` of `routines` and `statements`
 //!   start     `dump` ──► `schema` ──► a `stream` copies the rows and follows
 //!   verify    checksums of `tables`
 //!   finish    `switch`: the last change, the `remainder` and `large_objects`, and a `stream` back
@@ -14,14 +15,18 @@ mod address;
 mod dump;
 mod large_objects;
 mod options;
+mod probe;
 mod remainder;
 mod report;
 mod role_merges;
+mod routines;
 mod schema;
 mod server;
 mod source_checks;
+mod stand_ins;
 mod start;
 mod state;
+mod statements;
 mod stream;
 mod switch;
 mod tables;

@@ -3,14 +3,11 @@
 use anyhow::Result;
 
 use crate::dump::Dump;
-use crate::report::{Problems, counted, say, warn};
-use crate::server::{Server, literal, sqlstate};
+use crate::report::{Problems, counted, say, shown, warn};
+use crate::server::{Refusal, Server, literal, sqlstate};
 
 /// No result of the application depends on these.
 const DISPENSABLE: [&str; 3] = ["CREATE STATISTICS ", "ALTER STATISTICS ", "COMMENT ON "];
-/// The classes of errors that say nothing about the statement, such as a conflict or a node that stops.
-const PASSING_CLASSES: [&str; 7] = ["08", "40", "53", "55P03", "57", "58", "72"];
-const SHOWN_CHARS_MAX: usize = 120;
 const STATEMENTS_FOR_EACH_REPORT: usize = 500;
 
 /// The caller ends the transaction.
@@ -70,25 +67,6 @@ impl<'a> SchemaLoad<'a> {
         Ok(())
     }
 
-    /// A dump turns the checks of routines off. This repeats them, now that all tables exist. They only warn, because
-    /// a routine may rely on the search path or the temporary tables of its caller.
-    pub async fn try_routines(&mut self, dump: &Dump, search_path: &str) -> Result<()> {
-        let path = literal(search_path);
-        let settings = format!(
-            "SET check_function_bodies = on; SELECT set_config('search_path', {path}, true); SAVEPOINT attempt"
-        );
-        self.target.run(&settings).await?;
-        for statement in &dump.schema {
-            if let Some(rest) = statement.strip_prefix("CREATE ")
-                && (rest.starts_with("FUNCTION ") || rest.starts_with("PROCEDURE "))
-                && let Some(error) = self.attempt(&format!("CREATE OR REPLACE {rest}")).await?
-            {
-                warn(&format!("calls of {} may fail: {}", shown(rest), error.root_cause()));
-            }
-        }
-        Ok(())
-    }
-
     /// Other databases may use a role that the target has already, so that keeps its password and its attributes.
     async fn load_roles(&mut self, statements: &[String]) -> Result<()> {
         let mut skipped: Vec<String> = Vec::new();
@@ -119,8 +97,7 @@ impl<'a> SchemaLoad<'a> {
         else {
             return Ok(None);
         };
-        let code = sqlstate(&error);
-        let is_passing = code.is_empty() || PASSING_CLASSES.iter().any(|class| code.starts_with(*class));
+        let is_passing = Refusal::of(&error).is_none_or(|refusal| refusal.is_passing());
         if is_passing && !error.root_cause().to_string().contains("the publisher") {
             return Err(error.context(format!("interrupted at {}; run the command again", shown(statement))));
         }
@@ -141,10 +118,4 @@ impl<'a> SchemaLoad<'a> {
 /// A membership in a predefined role, or the one that PostgreSQL 16 gives the creator of a role. Managed servers have both.
 fn is_for_administrators(statement: &str) -> bool {
     statement.starts_with("GRANT pg_") || statement.contains(" WITH ADMIN OPTION, INHERIT FALSE, SET FALSE")
-}
-
-/// The beginning of a statement in one line. It ends before the first constant, which may be a password.
-fn shown(statement: &str) -> String {
-    let code = statement.split(['\'', '$']).next().unwrap_or_default();
-    code.split_whitespace().collect::<Vec<&str>>().join(" ").chars().take(SHOWN_CHARS_MAX).collect()
 }

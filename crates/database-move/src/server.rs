@@ -1,5 +1,6 @@
 //! [`Server`]: a session in PostgreSQL or in Holdfast. Both write each value as the same text.
 
+use std::fmt;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::time::Duration;
@@ -7,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use futures::{SinkExt as _, StreamExt as _};
+use tokio_postgres::error::ErrorPosition;
 use tokio_postgres::{AsyncMessage, Client, SimpleQueryMessage};
 
 use crate::address::Address;
@@ -26,21 +28,49 @@ const NEUTRAL_VALUES: &str = "SET search_path = pg_catalog; SET TimeZone = 'UTC'
 const NEWER_TIMEOUTS: &str = "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings \
     WHERE name IN ('idle_session_timeout', 'transaction_timeout')";
 
+/// Keeps a session out of pg_stat_statements, where `check` would take its statements for those of the application.
+const UNTRACKED: &str = "pg_catalog.set_config(name, 'none', false) IS NOT NULL FROM pg_catalog.pg_settings \
+    WHERE name = 'pg_stat_statements.track' AND pg_catalog.current_setting('is_superuser')::bool";
+
 pub(crate) struct Server {
     pub address: Address,
     pub is_holdfast: bool,
     /// The major version of PostgreSQL.
     pub version: u32,
+    /// See [`UNTRACKED`]. It needs a superuser.
+    pub is_untracked: bool,
     client: Client,
 }
 
 /// An error that a server has sent. It lacks the statement, which may have a password.
-#[derive(Debug, thiserror::Error)]
-#[error("{message} ({code})")]
-struct Refusal {
-    code: String,
-    message: String,
+#[derive(Clone, Debug)]
+pub(crate) struct Refusal {
+    pub code: String,
+    pub message: String,
+    pub hint: Option<String>,
+    /// The character of the statement that it is about, from 1.
+    pub position: Option<usize>,
 }
+
+impl Refusal {
+    pub fn of(error: &anyhow::Error) -> Option<Refusal> {
+        error.downcast_ref::<Refusal>().cloned()
+    }
+
+    /// Whether it says nothing about the statement, as a conflict or a node that stops.
+    pub fn is_passing(&self) -> bool {
+        ["08", "40", "53", "55P03", "57", "58", "72"].iter().any(|class| self.code.starts_with(class))
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let hint = self.hint.as_ref().map(|hint| format!(". {hint}")).unwrap_or_default();
+        write!(f, "{}{hint} ({})", self.message, self.code)
+    }
+}
+
+impl std::error::Error for Refusal {}
 
 impl Server {
     pub async fn connect(address: &Address) -> Result<Server> {
@@ -64,7 +94,9 @@ impl Server {
                 }
             }
         });
-        let mut server = Server { address: address.clone(), is_holdfast: false, version: 0, client };
+        let mut server =
+            Server { address: address.clone(), is_holdfast: false, version: 0, is_untracked: false, client };
+        server.is_untracked = side != "target" && server.holds(UNTRACKED).await?;
         server.run(NEWER_TIMEOUTS).await?;
         server.is_holdfast = server.value("SELECT pg_catalog.version()").await?.contains("(Holdfast ");
         server.version = server.value("SHOW server_version_num").await?.parse::<u32>()? / 10_000;
@@ -76,6 +108,11 @@ impl Server {
 
     pub async fn run(&self, statements: &str) -> Result<()> {
         self.client.batch_execute(statements).await.map_err(|error| self.failure(error))
+    }
+
+    /// Has the server parse and bind one statement, which does not run.
+    pub async fn prepare(&self, statement: &str) -> Result<()> {
+        self.client.prepare(statement).await.map(drop).map_err(|error| self.failure(error))
     }
 
     /// The rows of queries with `N` columns. NULL is an empty text.
@@ -159,6 +196,10 @@ pub(crate) fn identifier(name: &str) -> String {
 
 fn without_statement(error: tokio_postgres::Error) -> anyhow::Error {
     let Some(sent) = error.as_db_error() else { return error.into() };
-    let hint = sent.hint().map(|hint| format!(". {hint}")).unwrap_or_default();
-    Refusal { code: sent.code().code().to_owned(), message: format!("{}{hint}", sent.message()) }.into()
+    let position = match sent.position() {
+        Some(ErrorPosition::Original(position)) => usize::try_from(*position).ok(),
+        _ => None,
+    };
+    let hint = sent.hint().map(str::to_owned);
+    Refusal { code: sent.code().code().to_owned(), message: sent.message().to_owned(), hint, position }.into()
 }

@@ -60,8 +60,33 @@ pub(crate) async fn check(source: &Server, problems: &mut Problems) -> Result<()
             warn(&format!("the password of role {role} is stored as MD5: set it again in the target"));
         }
     }
+    warn_of_cron_jobs(source).await?;
     check_tables(source, problems).await?;
     warn_of_tables(source).await
+}
+
+/// A job would write to the target while that follows the source, so the user moves it after the switch. The warning
+/// lacks the command, which may have a key.
+async fn warn_of_cron_jobs(source: &Server) -> Result<()> {
+    let advice =
+        "deactivate it in the source before `finish`, and call cron.schedule in the target afterwards";
+    let home = source.value("SELECT setting FROM pg_settings WHERE name = 'cron.database_name'").await?;
+    if source
+        .holds(&format!(
+            "has_schema_privilege(to_regnamespace('cron')::oid, 'USAGE') AND {}",
+            tables::HAS_CRON
+        ))
+        .await?
+    {
+        let jobs = "SELECT format('job %s of pg_cron (name %L, role %I, database %I, schedule %L)', \
+            jobid, to_jsonb(job) ->> 'jobname', username, database, schedule) FROM cron.job ORDER BY jobid";
+        for job in source.column(jobs).await? {
+            warn(&format!("{job} is not copied: {advice}"));
+        }
+    } else if !home.is_empty() || source.holds(tables::HAS_CRON).await? {
+        warn(&format!("no job of pg_cron is copied. If cron.job lists one for this database, {advice}"));
+    }
+    Ok(())
 }
 
 async fn check_tables(source: &Server, problems: &mut Problems) -> Result<()> {

@@ -8,12 +8,13 @@ use tokio::time::{Instant, sleep};
 use crate::address::{Address, Recipient};
 use crate::dump::{self, Dump};
 use crate::options::StartOptions;
+use crate::probe::Probe;
 use crate::report::{Problems, say, warn};
 use crate::schema::SchemaLoad;
 use crate::server::{POLL_EVERY, Server, identifier, literal, sqlstate};
 use crate::state::{Move, Phase, State};
 use crate::stream::{PATIENCE, Stream};
-use crate::{role_merges, source_checks, tables};
+use crate::{role_merges, routines, source_checks, statements, tables};
 
 /// The database in which `check` tries the schema. The next `check` drops what a killed one has left.
 const TRIAL_DATABASE: &str = "holdfast_move_check";
@@ -24,7 +25,7 @@ const CURRENT_COPY: &str = "SELECT format('; received %s rows of %s', tuples_pro
 
 pub(crate) async fn check(options: &StartOptions) -> Result<()> {
     let (source, address) = connect(options).await?;
-    let mut problems = Problems::default();
+    let mut problems = Problems::new(options.skip_refused);
     if let Some(target) = connect_if_exists(&address).await?
         && State::read(&target).await?.is_none()
     {
@@ -49,7 +50,9 @@ pub(crate) async fn check(options: &StartOptions) -> Result<()> {
         load.load(&roles, &dump).await?;
         let search_path =
             source.value("SELECT reset_val FROM pg_settings WHERE name = 'search_path'").await?;
-        load.try_routines(&dump, &search_path).await?;
+        let mut probe = Probe::open(&source, &trial).await?;
+        routines::check(&mut probe, &search_path, &mut problems).await?;
+        statements::check(&mut probe, &search_path, &mut problems).await?;
         trial.run("ROLLBACK").await
     };
     let tried: Result<()> = trial.await;

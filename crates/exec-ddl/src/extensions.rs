@@ -43,9 +43,12 @@ fn missing(name: &str) -> Error {
 fn available(name: &str) -> Result<&'static Extension> {
     extensions::named(name).ok_or_else(|| {
         let names: Vec<&str> = EXTENSIONS.iter().map(|extension| extension.name).collect();
-        let mut error = Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("extension \"{name}\" is not available")).detail(
-            format!("Holdfast has these extensions built in, and cannot load others: {}.", names.join(", ")),
-        );
+        let mut error =
+            Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("extension \"{name}\" is not available"))
+                .detail(format!(
+                    "Holdfast has these extensions built in, and cannot load others: {}.",
+                    names.join(", ")
+                ));
         error.fields_mut().hint = super::extension_alternatives::alternative(name).map(str::to_owned);
         error
     })

@@ -72,7 +72,8 @@ pub fn test_tools() -> Result<()> {
     }
     apt(&packages)?;
     xz()?;
-    wal2json()?;
+    postgres_module("wal2json", "postgresql-15-wal2json")?;
+    postgres_module("pg_cron", "postgresql-15-cron")?;
     // Since Debian 13 it has a package of its own.
     unpack("promtool", &["promtool", "prometheus"])?;
     unpack("prometheus-postgres-exporter", &["prometheus-postgres-exporter"])
@@ -175,13 +176,13 @@ fn unpack(program: &str, packages: &[&str]) -> Result<()> {
     Ok(std::fs::remove_dir_all(work)?)
 }
 
-/// The output plugin for Debian's PostgreSQL 15, with which Holdfast's is compared.
-fn wal2json() -> Result<()> {
+/// A module for Debian's PostgreSQL 15, with which Holdfast is compared, or from which it moves a database.
+fn postgres_module(library: &str, package: &str) -> Result<()> {
     let server = Path::new("/usr/lib/postgresql/15");
-    if !server.join("bin/initdb").is_file() || server.join("lib/wal2json.so").is_file() {
+    if !server.join("bin/initdb").is_file() || server.join(format!("lib/{library}.so")).is_file() {
         return Ok(());
     }
-    apt(&["postgresql-15-wal2json"])
+    apt(&[package])
 }
 
 fn postgres_packages() -> Vec<&'static str> {

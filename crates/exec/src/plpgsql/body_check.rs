@@ -327,7 +327,9 @@ impl Walk<'_, '_, '_> {
     fn assign(&mut self, id: VariableId, value: Option<Value>) {
         let declared = self.program.variables[id].ty;
         let new = match value {
-            Some(value) if declared.ty == Type::Unknown || takes_any_type(declared) && value.ty.is_row() => value,
+            Some(value) if declared.ty == Type::Unknown || takes_any_type(declared) && value.ty.is_row() => {
+                value
+            }
             Some(Value { datum: text @ Datum::Text(_), .. }) => Value { datum: text, ty: declared.ty },
             _ => Value::null(declared.ty),
         };
@@ -345,7 +347,8 @@ impl Variables for KnownVariables<'_> {
     fn lookup(&self, name: &[&str]) -> Result<Option<Expr>> {
         match self.0.program.find(self.0.scope, name) {
             Some((id, _)) if is_unknown(&self.0.variables[id]) => {
-                let message = format!("the statement needs the type of \"{}\"", self.0.program.variables[id].name);
+                let message =
+                    format!("the statement needs the type of \"{}\"", self.0.program.variables[id].name);
                 Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message))
             }
             _ => self.0.lookup(name),
@@ -387,7 +390,8 @@ fn as_statement(sql: &Sql) -> String {
         Form::Expression => 0,
         Form::Assignment => {
             let tokens = lexer::tokens(text).unwrap_or_default();
-            let is_sign = |at: usize, end: usize, tok: Tok| tok == Tok::Assign || text.get(at..end) == Some("=");
+            let is_sign =
+                |at: usize, end: usize, tok: Tok| tok == Tok::Assign || text.get(at..end) == Some("=");
             let sign = tokens.iter().find(|token| is_sign(token.pos as usize, token.end as usize, token.tok));
             sign.map_or(0, |sign| sign.end as usize)
         }

@@ -130,7 +130,9 @@ pub(super) async fn check_statements(check: &mut BodyCheck<'_, '_>, call: &Invoc
     let mut last = None;
     for parsed in &statements {
         check.move_to(parsed);
-        last = check.bind(&Piece { parsed, text: parsed.text(), params: &params, variables: &parameters }).await?;
+        last = check
+            .bind(&Piece { parsed, text: parsed.text(), params: &params, variables: &parameters })
+            .await?;
     }
     match last.map(|planned| result_of(call, columns_of(&planned), &check.frame.session())) {
         Some(Err(error)) => check.fail(error, None),

@@ -48,7 +48,9 @@ impl StatementSession {
                 Err(datum::Error::unsupported("a wait for a sequence in this place"))
             }
             AsyncOperation::LargeObject => Err(datum::Error::unsupported("a large object in this place")),
-            AsyncOperation::CheckRoutine => Err(datum::Error::unsupported("a check of a routine in this place")),
+            AsyncOperation::CheckRoutine => {
+                Err(datum::Error::unsupported("a check of a routine in this place"))
+            }
             AsyncOperation::Message => Err(datum::Error::unsupported("a message in this place")),
             AsyncOperation::ExactlyOnce => {
                 Err(datum::Error::unsupported("an idempotency key or a handle in this place"))

@@ -55,7 +55,10 @@ impl<'a, 'f> BodyCheck<'a, 'f> {
             frame,
             line: 1,
             findings: Vec::new(),
-            is_polymorphic: routine.params.iter().any(|param| matches!(param.ty, RoutineType::Polymorphic(_))),
+            is_polymorphic: routine
+                .params
+                .iter()
+                .any(|param| matches!(param.ty, RoutineType::Polymorphic(_))),
             excused: BTreeSet::new(),
             temporary_tables: BTreeSet::new(),
         }
@@ -196,7 +199,8 @@ impl<'a, 'f> BodyCheck<'a, 'f> {
         {
             return Ok(());
         }
-        if ["FUNCTION", "PROCEDURE", "AGGREGATE", "OPERATOR", "EXTENSION"].iter().any(|it| tag.ends_with(it)) {
+        if ["FUNCTION", "PROCEDURE", "AGGREGATE", "OPERATOR", "EXTENSION"].iter().any(|it| tag.ends_with(it))
+        {
             self.expect_routines();
         } else if ["CREATE", "ALTER", "SELECT"].iter().any(|verb| tag.starts_with(verb)) {
             self.expect_names();
@@ -221,7 +225,8 @@ impl<'a, 'f> BodyCheck<'a, 'f> {
             _ => return None,
         };
         let catalog = self.frame.session().catalog.clone();
-        let exists = catalog.temporary.is_some_and(|own| catalog.snapshot.relation(own, &name.name).is_some());
+        let exists =
+            catalog.temporary.is_some_and(|own| catalog.snapshot.relation(own, &name.name).is_some());
         if name.schema != SESSION_SCHEMA || exists {
             return None;
         }
@@ -271,7 +276,9 @@ impl<'a, 'f> BodyCheck<'a, 'f> {
                     _ => break,
                 });
                 let name: Vec<&str> = parts.iter().map(String::as_str).collect();
-                if let (Ok(Some(value)), Some(written)) = (piece.variables.lookup(&name), source(&path[0], token)) {
+                if let (Ok(Some(value)), Some(written)) =
+                    (piece.variables.lookup(&name), source(&path[0], token))
+                {
                     let ty = system_views::type_name_with(&session.catalog, value.ty().oid(), Some(-1));
                     found.insert(written.to_owned(), ty);
                 }

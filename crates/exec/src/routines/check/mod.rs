@@ -158,7 +158,12 @@ fn triggers_of(routine: &RoutineDescriptor, session: &StatementSession) -> Vec<T
 }
 
 fn visible_columns(table: &TableDescriptor) -> Vec<(String, ColumnType)> {
-    table.columns.iter().filter(|column| !column.hidden).map(|column| (column.name.clone(), column.ty)).collect()
+    table
+        .columns
+        .iter()
+        .filter(|column| !column.hidden)
+        .map(|column| (column.name.clone(), column.ty))
+        .collect()
 }
 
 impl Finding {
