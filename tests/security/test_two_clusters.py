@@ -82,6 +82,7 @@ BEFORE = f"""
     CREATE SEQUENCE counter; SELECT setval('counter', $number); SELECT lo_from_bytea(9001, '$secret');
     CREATE FUNCTION dropped() RETURNS text SECURITY DEFINER RETURN (SELECT word FROM closed WHERE id = 1);
     CREATE FUNCTION mended() RETURNS text SECURITY DEFINER RETURN (SELECT word FROM closed WHERE id = 1);
+    CREATE FUNCTION computed() RETURNS void SECURITY DEFINER LANGUAGE plpgsql AS 'BEGIN EXECUTE (SELECT min(word) FROM closed); END';
     ALTER TABLE tenants ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON tenants USING (word = 'mine');
     ALTER TABLE opened_rows ENABLE ROW LEVEL SECURITY;
     GRANT SELECT (id), UPDATE (id) ON some_columns TO reader; GRANT ALL ON tenants TO reader; GRANT SELECT ON of_team TO team;
@@ -126,6 +127,7 @@ HIDDEN_OBJECTS = ["closed", "tenants", "closed_amount_idx", "nearest", "counter"
 # The arguments of functions, by type. Any other type gets NULL.
 ARGUMENTS = {
     "regclass": [f"'{name}'" for name in HIDDEN_OBJECTS],
+    "regprocedure": ["'computed()'"],
     "oid": [f"'{name}'::regclass" for name in HIDDEN_OBJECTS] + ["9001", "(SELECT oid FROM pg_database WHERE datname = 'elsewhere')"],
     "text": ["'closed'", "'word'", "'SELECT word FROM closed'", "'SELECT to_tsvector(word) FROM closed'"],
     "name": ["'elsewhere'", "'other'"],
