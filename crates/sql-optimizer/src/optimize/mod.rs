@@ -80,6 +80,7 @@ mod statistics_objects;
 mod subquery;
 mod subquery_bounds;
 mod subquery_conditions;
+mod subquery_guards;
 mod tree_scan;
 mod vector_search;
 mod way_out;

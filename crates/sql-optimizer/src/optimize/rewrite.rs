@@ -12,9 +12,10 @@ use sql_eval::Expr;
 use sql_eval::function::Comparison;
 use sql_parser::stack::with_stack;
 
-use super::failures::can_fail;
+use super::failures::{can_fail, tree_can_fail};
 use super::or_conditions::{factor, own_branches};
 use super::rescan::risky_columns;
+use super::subquery_guards::Guards;
 use super::{
     Planner, early_subqueries, equalities, filtered, hashed_exists, join_graph, join_order, lateral, nodes,
     outer_joins, postpone, pull_up, sibling_aggregates, stays_small, subquery, subquery_bounds,
@@ -216,8 +217,23 @@ fn split(conds: Vec<Expr>, may: impl Fn(&Expr) -> bool) -> (Vec<Expr>, Vec<Expr>
     conds.into_iter().partition(|c| !volatile(c) && may(c))
 }
 
-fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, conds: Vec<Expr>) -> Rel {
+fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, mut conds: Vec<Expr>) -> Rel {
     let own = Columns::of(&input);
+    if let Some(guards) = Guards::of(planner, (&input, &own), (&inner, &kind), &conds) {
+        // A subquery that can fail by itself must not run earlier than it would without the guard.
+        let may_run_first = |out: ColId| {
+            !tree_can_fail(&inner) || is_compared(&inner, out, &own, &conds, |how, _| how != Comparison::Ne)
+        };
+        if guards.test_no_row() || matches!(kind, ApplyUse::Scalar(out) if may_run_first(out)) {
+            return result_first(planner, input, inner, kind, conds);
+        }
+        // As in PostgreSQL, a plain IN becomes a join, and guards nothing.
+        let is_join = |cond: &Expr| matches!(cond, Expr::Column(id, _) if Some(*id) == kind.result());
+        let held = if conds.iter().any(is_join) { Vec::new() } else { guards.hold_back(&mut conds) };
+        if !held.is_empty() {
+            return filtered(apply(planner, input, inner, kind, conds), held);
+        }
+    }
     let appended: Vec<ColId> = kind.result().map_or_else(|| inner.cols(), |id| vec![id]);
     let (down, mut up) = split(conds, |c| !expr_cols(c).iter().any(|id| appended.contains(id)));
     if is_gate(planner, &inner, &kind, &own, &up) {
@@ -414,8 +430,8 @@ fn is_compared(
 /// `WHERE at > (SELECT …)`: the subquery runs first, so that its result can bound the scan.
 fn result_first(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, conds: Vec<Expr>) -> Rel {
     let (mut into, up) = split(conds, |_| true);
-    if let ApplyUse::Scalar(out) = &kind {
-        guards_first(&mut into, *out, &input);
+    if let Some(out) = kind.result() {
+        guards_first(&mut into, out, &input);
     }
     let result = Rel::Apply { input: Box::new(Rel::unit()), inner: Box::new(inner), kind };
     let result = Box::new(push(planner, result, Vec::new()));

@@ -235,7 +235,8 @@ impl Binder<'_> {
             JoinKind::Right => (right, left, JoinKind::Left),
             other => (left, right, other),
         };
-        let pending = match one_sided(pending, &left.cols(), &right.cols()) {
+        let guards = if kind == JoinKind::Left { guards_of_right(&on, &left.cols(), &right.cols()) } else { Vec::new() };
+        let pending = match one_sided(pending, &left.cols(), &right.cols(), &guards) {
             Ok((of_left, of_right)) => {
                 let keep: Vec<ColId> = left.cols().into_iter().chain(right.cols()).collect();
                 let (left, right) =
@@ -260,13 +261,32 @@ impl Binder<'_> {
     }
 }
 
+/// The columns that the parts of ON on the right side alone read, if one of these parts can fail. The result of a subquery
+/// among them may be its guard, as in `r.n <> (SELECT 0) AND 100 / r.n > 30`.
+fn guards_of_right(on: &[Expr], left: &[ColId], right: &[ColId]) -> Vec<ColId> {
+    let (mut todo, mut read, mut can_fail) = (on.iter().collect::<Vec<&Expr>>(), Vec::new(), false);
+    while let Some(part) = todo.pop() {
+        if let Expr::And(parts) = part {
+            todo.extend(parts.iter());
+            continue;
+        }
+        let cols = crate::logical::expr_cols(part);
+        if cols.iter().any(|id| right.contains(id)) && !cols.iter().any(|id| left.contains(id)) {
+            can_fail |= crate::can_fail(part);
+            read.extend(cols);
+        }
+    }
+    if can_fail { read } else { Vec::new() }
+}
+
 /// Sorts the subqueries in the condition of an outer join by the side whose columns they read. Subqueries that read
-/// neither side go to the left. If one reads both sides, all are given back.
+/// neither side go to the left, unless `guards` has their result. If one reads both sides, all are given back.
 #[allow(clippy::result_large_err)] // The error is what was given.
 fn one_sided(
     pending: Vec<PendingSubquery>,
     left: &[ColId],
     right: &[ColId],
+    guards: &[ColId],
 ) -> std::result::Result<(Vec<PendingSubquery>, Vec<PendingSubquery>), Vec<PendingSubquery>> {
     let (mut left, mut right) = (left.to_vec(), right.to_vec());
     let mut sides = Vec::with_capacity(pending.len());
@@ -276,6 +296,8 @@ fn one_sided(
         if is_right && reads.iter().any(|id| left.contains(id)) {
             return Err(pending);
         }
+        let is_guard = crate::bind::apply_out(&subquery.kind).is_some_and(|out| guards.contains(&out));
+        let is_right = is_right || is_guard && !reads.iter().any(|id| left.contains(id));
         // Later ones may read its result.
         if is_right { &mut right } else { &mut left }.extend(crate::bind::apply_out(&subquery.kind));
         sides.push(is_right);
