@@ -43,7 +43,11 @@ impl Guards {
             !reads_result(cond) && !volatile(cond) && own.touches(cond) && refuses_rows_of(cond, input)
         };
         let guarded: Vec<usize> = (0..conds.len()).filter(|at| is_guarded(&conds[*at])).collect();
-        if guarded.is_empty() || varies(inner) || planner.acts(inner) || kind.exprs().into_iter().any(volatile) {
+        if guarded.is_empty()
+            || varies(inner)
+            || planner.acts(inner)
+            || kind.exprs().into_iter().any(volatile)
+        {
             return None;
         }
         let read = guards.into_iter().chain(kind.exprs()).flat_map(expr_cols);
@@ -76,7 +80,9 @@ fn refuses_rows_of(cond: &Expr, input: &Rel) -> bool {
     let read = expr_cols(cond);
     refuses_values(cond)
         || input.any(&|node| match node {
-            Rel::Project { exprs, .. } => exprs.iter().any(|(id, expr)| read.contains(id) && refuses_values(expr)),
+            Rel::Project { exprs, .. } => {
+                exprs.iter().any(|(id, expr)| read.contains(id) && refuses_values(expr))
+            }
             _ => false,
         })
 }
