@@ -32,6 +32,7 @@ EXTENSIONS = {
     "pg_trgm": [("{v} {o} 'v1000'", "%"), ("{s}similarity({v}, 'v') > 0", "")],
     "citext": [("({v})::{s}citext {o} 'V1000'", "=")],
     "hstore": [("{s}hstore('k', {v}) {o} 'k'::text", "->"), ("{s}hstore('k', {v}) {o} 'k=>1'::{s}hstore", "=")],
+    "intarray": [("{s}icount(ARRAY[length({v})])", ""), ("ARRAY[length({v})] {o} 5", "-"), ("ARRAY[length({v})] {o} '5|6'::{s}query_int", "@@")],
     "ltree": [("{s}text2ltree(md5({v})) {o} 'a'::{s}ltree", "<")],
 }
 # The column of the views that `Generator.reader` makes.

@@ -75,6 +75,7 @@ BEFORE = f"""
     CREATE EXTENSION vector; CREATE TABLE embedded (id int PRIMARY KEY, embedding vector(2));
     INSERT INTO embedded SELECT id, ARRAY[amount, id % $kinds] FROM closed;
     CREATE INDEX nearest ON embedded USING hnsw (embedding vector_l2_ops);
+    CREATE EXTENSION tablefunc;
     CREATE STATISTICS pairs ON word, amount FROM closed;
     CREATE MATERIALIZED VIEW summary AS SELECT * FROM closed;
     CREATE VIEW own_rows WITH (security_barrier) AS SELECT * FROM tenants WHERE id = 0 OR word = 'mine';
@@ -219,6 +220,10 @@ class Reader:
             for turn in range(1 if is_immutable else max(map(len, choices), default=1)):
                 arguments = ", ".join(values[turn % len(values)] for values in choices)
                 self.ask(f'SELECT pg_catalog."{name}"({arguments})', name)
+        # These run queries that are given as text.
+        for table in ("closed", "some_columns", "tenants", "invoked", "private.granted"):
+            self.ask(f"SELECT * FROM crosstab3('SELECT word, word, amount::text FROM {table} ORDER BY id')", "crosstab3")
+            self.ask(f"SELECT * FROM connectby('{table}', 'word', '(id * 0)::text', '0', 1) t (k text, p text, depth int)", "connectby")
 
     def be_sampled(self):
         """Chance must not decide whether the console has a sample of the reader."""

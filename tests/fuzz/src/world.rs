@@ -38,6 +38,8 @@ const SCHEMA: &str = "
     CREATE EXTENSION vector;
     CREATE EXTENSION fuzzystrmatch;
     CREATE EXTENSION ltree;
+    CREATE EXTENSION intarray;
+    CREATE EXTENSION tablefunc;
     CREATE EXTENSION earthdistance CASCADE;
     INSERT INTO t VALUES
         (1, 10, 'one', 1.5, '2024-02-29 12:00+00', '{\"k\": [1, null]}', '{a,NULL}'),

@@ -287,3 +287,25 @@ async fn the_operators_of_ltree_read_only_their_part_of_a_tree() {
         shop.client.rows("DROP INDEX tree").await;
     }
 }
+
+#[tokio::test]
+async fn the_operators_of_intarray_read_only_the_rows_with_their_elements() {
+    let mut shop = Shop::new().await;
+    let tables = "
+        CREATE EXTENSION intarray; CREATE TABLE sets (id int PRIMARY KEY, members int[]);
+        INSERT INTO sets SELECT n, ARRAY[n + 1, n] FROM generate_series(1, 2000) n; ANALYZE sets";
+    shop.client.rows(tables).await;
+    let lines = "
+        SELECT count(*) FROM sets WHERE members @> '{7}' => 2
+        SELECT count(*) FROM sets WHERE members && $1 [('{7,70}')] => 4
+        SELECT count(*) FROM sets WHERE members <@ '{7,8,9}' => 2
+        SELECT count(*) FROM sets WHERE members = '{8,7}' => 1
+        SELECT count(*) FROM sets WHERE members @@ $1 [('(7|70|700)&!8')] => 5
+        SELECT count(*) FROM sets WHERE '7&8'::query_int ~~ members => 1
+        SELECT count(*) FROM sets a JOIN sets b ON b.members && a.members WHERE a.id IN (7, 70) => 6";
+    for index in ["gin (members gin__int_ops)", "gist (members)", "gist (members gist__intbig_ops)"] {
+        shop.client.rows(&format!("CREATE INDEX by_members ON sets USING {index}")).await;
+        shop.reads_few_keys(lines).await;
+        shop.client.rows("DROP INDEX by_members").await;
+    }
+}

@@ -1,0 +1,46 @@
+-- Routines share the prepared statements of their session.
+CREATE TABLE notes (id int PRIMARY KEY, author text);
+INSERT INTO notes VALUES (1, 'ann'), (2, 'bo'), (3, 'ann');
+PREPARE above (int) AS SELECT id, author FROM notes WHERE id > $1 ORDER BY id;
+CREATE FUNCTION first_of(statement text) RETURNS text LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN EXECUTE statement INTO r; RETURN r; END $$;
+CREATE FUNCTION all_above(n int) RETURNS SETOF notes LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY EXECUTE format('EXECUTE above (%s)', n); END $$;
+SELECT first_of('EXECUTE above (1)'), first_of('EXECUTE above (length(first_of(''EXECUTE above (0)'')) - 5)');
+SELECT * FROM all_above(1);
+DO $$ DECLARE r record; n int; BEGIN FOR r IN EXECUTE 'EXECUTE above (1)' LOOP RAISE NOTICE '%', r; END LOOP; EXECUTE 'EXECUTE above (0)'; GET DIAGNOSTICS n = ROW_COUNT; RAISE NOTICE '%', n; END $$;
+DO $$ DECLARE c refcursor; r record; BEGIN OPEN c SCROLL FOR EXECUTE 'EXECUTE above (0)'; FETCH LAST FROM c INTO r; DEALLOCATE above; FETCH PRIOR FROM c INTO r; RAISE NOTICE '%', r; END $$;
+SELECT first_of('EXECUTE above (1)');
+-- What a routine prepares lasts for the session, also after a rollback.
+CREATE FUNCTION make() RETURNS void LANGUAGE plpgsql AS $$ BEGIN PREPARE added (int, text) AS INSERT INTO notes VALUES ($1, $2) RETURNING id; END $$;
+BEGIN;
+SELECT make();
+ROLLBACK;
+SELECT name, statement, parameter_types, from_sql FROM pg_prepared_statements;
+SELECT make();
+EXECUTE added (4, 'cy');
+SELECT first_of('EXECUTE added (5, ''cy'')');
+DO $$ BEGIN BEGIN PREPARE kept AS SELECT count(*) FROM notes; RAISE division_by_zero; EXCEPTION WHEN division_by_zero THEN END; EXECUTE 'CREATE TABLE counted AS EXECUTE kept'; END $$;
+TABLE counted;
+CREATE FUNCTION in_sql() RETURNS bigint LANGUAGE sql AS 'PREPARE own AS DELETE FROM notes WHERE id = (SELECT max(id) FROM notes); EXECUTE own; DEALLOCATE own; SELECT count(*) FROM notes';
+SELECT in_sql(), in_sql();
+CREATE FUNCTION only_reads() RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'EXECUTE kept'; RETURN 1; END $$;
+SELECT only_reads();
+DO $$ BEGIN DEALLOCATE ALL; END $$;
+SELECT count(*) FROM pg_prepared_statements;
+-- Each execution has the role, the settings and the policies of its moment.
+CREATE ROLE prepared_reader;
+CREATE ROLE prepared_stranger;
+GRANT SELECT ON notes TO prepared_reader;
+ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON notes USING (author = current_setting('app.author'));
+CREATE FUNCTION seen(who text, author text) RETURNS text LANGUAGE plpgsql AS $$ DECLARE n text; BEGIN IF NOT EXISTS (SELECT FROM pg_prepared_statements WHERE name = 'probe') THEN EXECUTE 'PREPARE probe AS SELECT count(*) FROM notes'; END IF; PERFORM set_config('role', who, true), set_config('app.author', author, true); EXECUTE 'EXECUTE probe' INTO n; PERFORM set_config('role', NULL, true); RETURN n; EXCEPTION WHEN insufficient_privilege THEN RETURN SQLERRM; END $$;
+SELECT who, author, seen(who, author) FROM (VALUES ('none', ''), ('prepared_reader', 'ann'), ('prepared_reader', 'bo'), ('prepared_stranger', 'ann'), ('none', 'bo'), ('prepared_reader', 'cy')) v (who, author);
+ALTER POLICY own ON notes USING (author <> current_setting('app.author'));
+SELECT seen('prepared_reader', 'ann');
+CREATE FUNCTION as_owner() RETURNS text SECURITY DEFINER LANGUAGE sql AS $$ SELECT first_of('EXECUTE probe') $$;
+SET ROLE prepared_stranger;
+SELECT as_owner();
+EXECUTE probe;
+SELECT as_owner(), first_of('EXECUTE probe');
+RESET ROLE;
+DROP OWNED BY prepared_reader;
+DROP ROLE prepared_reader, prepared_stranger;
