@@ -18,6 +18,7 @@ mod catalog_view;
 mod change;
 mod choices;
 mod compatibility;
+pub mod cron;
 mod descriptor;
 pub mod encoding;
 pub mod generated_names;

@@ -7,7 +7,7 @@ use base::version::Version;
 use catalog::access::Privileges;
 use catalog::*;
 use datum::error::sqlstate;
-use datum::extensions::{self, EXTENSIONS, Extension, PLPGSQL};
+use datum::extensions::{self, EXTENSIONS, Extension, PG_CRON, PLPGSQL};
 use datum::{Error, Result};
 use exec_state::basics::error::denied;
 use exec_state::basics::expressions;
@@ -218,7 +218,8 @@ impl Ddl<'_> {
         if extension.is_new() {
             self.node.require_version(Version::RELEASE_0_6, "this extension")?;
         }
-        let (name, schema, rights) = (extension.name, self.schema_for_extension(schema)?, self.rights());
+        let (name, rights) = (extension.name, self.rights());
+        let home = (name != PG_CRON.name).then(|| self.schema_for_extension(schema)).transpose()?;
         let is_allowed = extension.is_trusted && rights.require(self.database(), Privileges::CREATE).is_ok();
         if !is_allowed && !rights.user.unrestricted {
             let hint = match extension.is_trusted {
@@ -227,6 +228,10 @@ impl Ddl<'_> {
             };
             return Err(denied(format!("permission denied to create extension \"{name}\"")).hint(hint));
         }
+        let schema = match home {
+            Some(home) => home,
+            None => self.create_cron_schema(schema).await?,
+        };
         self.check_members_are_free(name, schema)?;
         let (id, database, owner) = (self.next_id().await?, self.database(), self.user());
         let created = ExtensionDescriptor { id, database, schema, name: name.to_owned(), owner };
@@ -239,6 +244,10 @@ impl Ddl<'_> {
 
     async fn move_extension(&mut self, name: &str, schema: &str) -> Result<()> {
         let (old, schema) = (self.own_extension(name)?, self.schema_for_extension(Some(schema))?);
+        if name == PG_CRON.name {
+            let message = format!("extension \"{name}\" does not support SET SCHEMA");
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+        }
         self.rights().require(schema, Privileges::CREATE)?;
         if schema == old.schema {
             return Ok(());
@@ -289,6 +298,9 @@ impl Ddl<'_> {
                 along.push(what);
                 self.drop_extension_user(table, dependent, along).await?;
             }
+        }
+        if dropped.name == PG_CRON.name {
+            return self.drop_cron(dropped, cascade, along).await;
         }
         let members = self.catalog().stored_members(dropped.id);
         self.remove(dropped.id)?;

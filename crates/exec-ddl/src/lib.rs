@@ -19,6 +19,7 @@ mod commutation;
 mod commutative;
 mod constraints;
 mod create;
+mod cron;
 mod database;
 mod database_options;
 mod domains;
@@ -209,6 +210,7 @@ impl Ddl<'_> {
             self.follow_row_types(&began.catalog, written, statement).await?;
             self.follow_relation_names(&began.catalog, written)?;
             let before = began.catalog.snapshot.clone();
+            self.protect_cron(&before, written)?;
             self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));
             self.lock_changed(&began, written, statement).await?;
             self.lock_destroyed().await?;

@@ -28,6 +28,7 @@ mod run;
 mod runner;
 mod schedules;
 mod status;
+mod timetable;
 mod users;
 mod worker;
 
@@ -54,6 +55,7 @@ pub use run::{NewPiece, Run, Saver, Stage};
 pub use runner::Kinds;
 pub use schedules::{NewSchedule, ScheduleRef};
 pub use status::{JobStatus, ScheduleStatus, State};
+pub use timetable::Timetable;
 pub use worker::{Event, NewJob, Outcome, Planner, Worker};
 
 /// The other nodes of the cluster.

@@ -50,6 +50,11 @@ impl Schedule {
         self.created
     }
 
+    /// How often [`Jobs::note_change_of_owner`] was called for it. Its planner must keep no other state.
+    pub fn owner_changes(&self) -> u64 {
+        records::decode(&self.state).unwrap_or(0)
+    }
+
     /// Whether one of its jobs has not ended.
     pub fn is_running(&self) -> bool {
         !self.running.is_empty()
@@ -103,6 +108,19 @@ impl Jobs {
             let key = keys::schedule(ScheduleId(FIRST_ID + u64::from(owner)));
             let found: Option<Schedule> = records::locked(txn, key.clone()).await?;
             found.map_or(Ok(()), |schedule| txn.put(key, encode(&Schedule { is_paused: true, ..schedule })))
+        })
+    }
+
+    /// Makes the schedule of an object due, and counts that in its state ([`Schedule::owner_changes`]). Call
+    /// [`Jobs::announce`] after the commit.
+    pub fn note_change_of_owner<'a>(&'a self, txn: &'a mut Transaction, owner: u32) -> BoxFuture<'a, txn::Result<()>> {
+        Box::pin(async move {
+            let key = keys::schedule(ScheduleId(FIRST_ID + u64::from(owner)));
+            let found: Option<Schedule> = records::locked(txn, key.clone()).await?;
+            let Some(mut schedule) = found else { return Ok(()) };
+            schedule.state = encode(&(schedule.owner_changes() + 1));
+            schedule.run_by(self.now().await?);
+            txn.put(key, encode(&schedule))
         })
     }
 

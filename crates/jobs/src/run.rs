@@ -213,6 +213,15 @@ pub struct Saver {
 }
 
 impl Saver {
+    /// [`Run::hold_in`] for a transaction of any isolation level. It writes nothing, so many can do this at once.
+    pub fn hold_in<'t>(&self, txn: &'t mut Transaction) -> BoxFuture<'t, txn::Result<()>> {
+        let (id, holder) = (self.job, self.holder);
+        Box::pin(async move {
+            txn.add_read(base::Span::point(keys::job(id)));
+            held_job(txn, id, holder).await.map(drop)
+        })
+    }
+
     /// Saves a checkpoint in a transaction, which then commits only while the attempt has its claim. Otherwise the error
     /// converts to [`Error::Replaced`].
     pub fn save_in<'t>(&self, txn: &'t mut Transaction, checkpoint: Bytes) -> BoxFuture<'t, txn::Result<()>> {

@@ -29,7 +29,7 @@ base::threshold! {
     /// How many pieces of all jobs a node runs at once. It still takes one piece of each job, so that none starves.
     /// Unless it is set, it grows with the cores in the same way, up to 16.
     ALL_PIECES_AT_ONCE: usize = 4, Count "jobs.max_pieces_per_node", settable 1..=16;
-    /// Whether schedules start their backups and row TTL jobs when they are due.
+    /// Whether schedules start their backups, row TTL jobs and scheduled SQL when they are due.
     FIRES_SCHEDULES: bool = true, Switch "jobs.scheduler.enabled", settable false..=true;
     /// Whether a routine job is taken over as soon as its node has no connection.
     TAKES_OVER_AT_ONCE: bool = true, Switch "jobs.quick_takeover", pinned false..=true;
@@ -92,6 +92,11 @@ struct Runner {
 }
 
 impl Jobs {
+    /// The value of `jobs.scheduler.enabled`, for a job that itself starts work from time to time.
+    pub fn fires_schedules(&self) -> bool {
+        FIRES_SCHEDULES.get()
+    }
+
     /// Takes part in the work of all jobs of these kinds, in an endless loop. Dropping the future stops that work.
     pub fn work(self: Arc<Self>, kinds: Kinds) -> BoxFuture<'static, ()> {
         Box::pin(async move {
@@ -237,7 +242,10 @@ impl Runner {
             Some(holder) => {
                 // A routine job has little to lose, and the next ones wait for it. But only once without progress: two
                 // nodes that merely cannot reach each other would take it from each other for ever.
-                let is_urgent = job.is_routine && claim.failures == 0 && TAKES_OVER_AT_ONCE.get();
+                let is_urgent = job.is_routine
+                    && claim.failures == 0
+                    && TAKES_OVER_AT_ONCE.get()
+                    && self.kinds.worker(&job.kind).is_some_and(|worker| worker.is_repeatable());
                 let is_gone = self.jobs.peers.get().is_some_and(|peers| !peers.is_live(holder.node));
                 holder.node == self.jobs.coordinator.node()
                     || (is_urgent && is_gone)

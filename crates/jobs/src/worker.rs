@@ -21,6 +21,12 @@ pub trait Worker: Send + Sync + 'static {
     /// Runs a piece from its checkpoint to its end. Returns its output.
     fn run_piece<'a>(&'a self, piece: &'a PieceRun) -> BoxFuture<'a, Result<Bytes>>;
 
+    /// Whether another attempt can do again what a stopped one has begun. If not, a routine job is not taken over
+    /// merely because a connection to its node is lost.
+    fn is_repeatable(&self) -> bool {
+        true
+    }
+
     /// Removes what a failed or cancelled job has written. Not called for a job that has committed.
     fn revert<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<()>>;
 }

@@ -104,6 +104,7 @@ impl Draft {
         shards::settle_zones(restore, &mut restored, &mut warnings);
         roles::settle(restore, &roles, &wanted, &mut restored, &mut warnings);
         super::template::settle_database(restore, &ids, &roles, &mut restored);
+        super::cron::settle(restore, &mut restored, &mut warnings);
         left_out::settle(restore, &ids, &mut restored, &mut warnings);
         let mut removed = occupied.settle(restore, &mut restored, &mut warnings);
         if !names.renamed.is_empty() {

@@ -10,6 +10,7 @@
 mod built_ins;
 mod callees;
 mod contents;
+mod cron;
 mod dependencies;
 mod descriptors;
 mod draft;

@@ -487,7 +487,17 @@ pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
     let is_wanted = |member: &(u32, u32)| ctx.keys.admit_oid("objid", member.1);
     for found in super::extensions::installed(ctx.catalog).filter(|found| found.id.0 >= FIRST_USER_ID) {
         let extension = Object(super::extensions::EXTENSION_CLASS, found.id, 0);
-        edges.push(extension, Object(NAMESPACE, found.schema, 0), NORMAL);
+        let snapshot = &ctx.catalog.snapshot;
+        match snapshot.cron(ctx.catalog.database).filter(|cron| cron.extension.id == found.id) {
+            Some(cron) => {
+                edges.push(Object(NAMESPACE, found.schema, 0), extension, MEMBER);
+                for id in snapshot.cron_members(cron.extension) {
+                    let class = if snapshot.routine_by_id(id).is_some() { PROC } else { CLASS };
+                    edges.push(Object(class, id, 0), extension, MEMBER);
+                }
+            }
+            None => edges.push(extension, Object(NAMESPACE, found.schema, 0), NORMAL),
+        }
         if let Some(required) = found
             .extension
             .requires

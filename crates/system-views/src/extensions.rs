@@ -3,7 +3,7 @@
 use base::unicode;
 use catalog::system_tables::pg_catalog::*;
 use catalog::{CatalogView, DescriptorId, SessionCatalog, system};
-use datum::extensions::{self, EXTENSIONS, Extension, PLPGSQL};
+use datum::extensions::{self, EXTENSIONS, Extension, PG_CRON, PLPGSQL};
 use datum::{Batch, Datum, Result, Type};
 use sql::deparse::quote_identifier;
 
@@ -149,16 +149,28 @@ pub(super) fn members(extension: &Extension) -> impl Iterator<Item = (u32, u32)>
 fn extension(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_EXTENSION);
     for found in installed(ctx.catalog) {
+        let is_cron = found.extension.name == PG_CRON.name;
+        let dumped = is_cron.then(|| ctx.catalog.snapshot.cron_dumped(found.schema));
+        let for_dumped = |ty: Type, value: fn(DescriptorId) -> Datum| {
+            dumped.as_ref().map_or(Datum::Null, |ids| Datum::array(ty, ids.iter().copied().map(value).collect()))
+        };
         rows.push([
             ("oid", oid(found.id)),
             ("extname", text(found.extension.name)),
             ("extowner", found.owner.map_or(oid(system::ROOT), |owner| ctx.role(owner))),
-            ("extnamespace", oid(found.schema)),
-            ("extrelocatable", Datum::Bool(found.extension.name != PLPGSQL.name)),
+            ("extnamespace", oid(if is_cron { system::PG_CATALOG } else { found.schema })),
+            ("extrelocatable", Datum::Bool(!is_fixed(found.extension))),
+            ("extconfig", for_dumped(Type::Oid, oid)),
+            ("extcondition", for_dumped(Type::Text, |_| text(""))),
             ("extversion", text(extension_version(ctx.catalog, found.extension))),
         ]);
     }
     Ok(rows.done())
+}
+
+/// Whether it is always in pg_catalog.
+fn is_fixed(extension: &Extension) -> bool {
+    [PLPGSQL.name, PG_CRON.name].contains(&extension.name)
 }
 
 fn is_installed(ctx: &VirtualContext<'_>, extension: &Extension) -> bool {
@@ -184,7 +196,7 @@ fn available(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn versions(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AVAILABLE_EXTENSION_VERSIONS);
     for extension in EXTENSIONS {
-        let is_fixed = extension.name == PLPGSQL.name;
+        let is_fixed = is_fixed(extension);
         rows.push([
             ("name", text(extension.name)),
             ("version", text(extension_version(ctx.catalog, extension))),

@@ -81,6 +81,11 @@ impl Service {
             let hint = "The primary may have paused them. SHOW SCHEDULES lists them, and RESUME SCHEDULE starts one.";
             warnings.push(warning("the schedules of row TTL are paused").hint(hint));
         }
+        if !matches!(reach, Reach::Demotion(_)) && catalog.all_crons().next().is_some() {
+            let hint = "The old primary may have run jobs that this cluster does not know of. \
+                        SHOW SCHEDULES lists the schedules, and RESUME SCHEDULE starts one.";
+            warnings.push(warning("the schedules of pg_cron are paused").hint(hint));
+        }
         if reach == Reach::Position {
             let hint = "Stop it, or keep its clients away. The job STANDBY ends when it has told it through the store.";
             warnings.push(warning("the old primary may still take writes").hint(hint));
@@ -191,6 +196,13 @@ impl Follower<'_> {
         self.drop_unpublished(&mut tx).await?;
         for table in tables_with_ttl(&tx.catalog) {
             Jobs::pause_owned_schedule(tx.system_keys(), table.0).await?;
+        }
+        if !matches!(goal.reach, Reach::Demotion(_)) {
+            // CR5: the lost tail may have runs, and the old primary may still start some.
+            let extensions: Vec<DescriptorId> = tx.catalog.all_crons().map(|cron| cron.extension.id).collect();
+            for extension in extensions {
+                Jobs::pause_owned_schedule(tx.system_keys(), extension.0).await?;
+            }
         }
         let origin = self.create_schedule(&mut tx, &goal, start, is_name_free).await?;
         let schedule = origin.map(|origin| (goal.owner, origin));

@@ -77,6 +77,10 @@ pub const INTARRAY: Extension =
 pub const TABLEFUNC: Extension =
     trusted(21, "tablefunc", "1.0", "functions that manipulate whole tables, including crosstab");
 
+/// pg_cron. Most of its members are stored in the database. Its block ends before the ids of users' objects.
+pub const PG_CRON: Extension =
+    Extension { is_trusted: false, oids: 84, ..trusted(23, "pg_cron", "1.6", "runs SQL on a schedule") };
+
 /// The types of all extensions.
 const TYPES: [Builtin; 11] = [
     Builtin::Citext,
@@ -112,6 +116,7 @@ pub static EXTENSIONS: &[Extension] = &[
     EARTHDISTANCE,
     INTARRAY,
     TABLEFUNC,
+    PG_CRON,
 ];
 
 /// What a [`Extension::qualifier`] begins with. No schema can have such a name.

@@ -1,6 +1,8 @@
 //! Planted bugs of sessions, which [`base::planted`] explains.
 
 base::planted_bugs! {
+    /// Against CR6: a commit that changes `cron.job` does not tell the launcher.
+    CronMissesChange,
     /// Against DC1: each piece of a copy reads the template at its own time.
     CopyReadsPresent,
     /// Against DC2: the objects of a copy get other OIDs than its rows were written with.

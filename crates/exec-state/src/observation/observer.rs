@@ -221,6 +221,16 @@ impl Observer {
             .collect()
     }
 
+    /// Its catalog and its role, for a session that reads as this role.
+    pub fn catalog_and_role(&self) -> (&Snapshot, DescriptorId) {
+        (&self.catalog, self.rights.user.role.id)
+    }
+
+    /// Whether it may connect to a database.
+    pub fn may_connect(&self, database: DescriptorId) -> bool {
+        self.rights.require(database, Privileges::CONNECT).is_ok()
+    }
+
     /// The name of a role, unless it has been dropped.
     pub fn role_name(&self, oid: u32) -> Option<&str> {
         self.catalog.role_by_id(DescriptorId(oid)).map(|role| role.name.as_str())

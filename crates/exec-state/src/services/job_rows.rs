@@ -24,6 +24,8 @@ use crate::services::connections::Connection;
 pub type Row = Vec<Datum>;
 type Columns = &'static [(&'static str, Type)];
 
+/// The kind of the schedules and launchers of the extension pg_cron.
+pub const CRON_KIND: &str = "SCHEDULED SQL";
 /// The kind of the schedules and jobs of row TTL, as SHOW JOBS names it.
 pub const ROW_TTL_KIND: &str = "ROW LEVEL TTL";
 

@@ -17,6 +17,8 @@ use crate::session::settings::Identity;
 pub struct FixedRole {
     shared: Arc<SessionShared>,
     before: Arc<Identity>,
+    /// The value of [`SessionShared::calling_role`] outside of it.
+    outer_caller: u32,
     restriction: Option<Box<Restriction>>,
 }
 
@@ -27,7 +29,8 @@ impl FixedRole {
         if shared.role_scopes.fixed_roles.fetch_add(1, Ordering::Relaxed) == 0 {
             shared.role_scopes.outer_role.store(before.current().id.0, Ordering::Relaxed);
         }
-        FixedRole { shared: shared.clone(), before, restriction: None }
+        let outer_caller = shared.role_scopes.calling_role.swap(before.current().id.0, Ordering::Relaxed);
+        FixedRole { shared: shared.clone(), before, outer_caller, restriction: None }
     }
 
     /// Takes the role of a table's owner. A table of the first release can have an owner that is not a role. Then the
@@ -51,6 +54,14 @@ impl FixedRole {
 }
 
 impl SessionShared {
+    /// The role that has called the innermost code that runs as its owner. Outside of such code, the current role.
+    pub fn calling_role(&self) -> DescriptorId {
+        match self.role_scopes.fixed_roles.load(Ordering::Relaxed) {
+            0 => self.identity().current().id,
+            _ => DescriptorId(self.role_scopes.calling_role.load(Ordering::Relaxed)),
+        }
+    }
+
     /// The role that the client has chosen, also while code runs as its owner.
     pub fn outer_role(&self) -> DescriptorId {
         match self.role_scopes.fixed_roles.load(Ordering::Relaxed) {
@@ -65,6 +76,7 @@ impl Drop for FixedRole {
         // First, because the settings that it restores contain the role of the owner.
         drop(self.restriction.take());
         self.shared.role_scopes.fixed_roles.fetch_sub(1, Ordering::Relaxed);
+        self.shared.role_scopes.calling_role.store(self.outer_caller, Ordering::Relaxed);
         if !Arc::ptr_eq(&self.before, &self.shared.identity()) {
             self.shared.change_settings(|settings| settings.set_identity((*self.before).clone()));
         }

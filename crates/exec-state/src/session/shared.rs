@@ -192,6 +192,8 @@ pub struct RoutineState {
     pub event: parking_lot::Mutex<Option<Arc<super::firing_event::FiringEvent>>>,
     /// The transaction of the login triggers is running.
     pub is_logging_in: std::sync::atomic::AtomicBool,
+    /// A trigger has fired for a change of `cron.job`, and no commit has followed.
+    pub has_changed_cron: std::sync::atomic::AtomicBool,
     /// Those of the last statement that has read the past, and of the cursors that were open then.
     pub past_lookups: parking_lot::Mutex<sql::Lookups>,
     /// The prepared statements of the client's session, where its nested sessions find them. `exec` knows their type.
@@ -207,6 +209,8 @@ pub(crate) struct RoleScopes {
     pub(crate) fixed_roles: std::sync::atomic::AtomicU32,
     /// The id of the current role before the first of them.
     pub(super) outer_role: std::sync::atomic::AtomicU32,
+    /// The id of the current role before the last of them.
+    pub(super) calling_role: std::sync::atomic::AtomicU32,
     /// The number of security-restricted operations under way.
     pub(super) restrictions: std::sync::atomic::AtomicU32,
 }

@@ -29,6 +29,8 @@ pub struct Effects {
     pub online: Online,
     /// It may have changed the record of a job, so its commit makes all nodes look.
     pub wakes_jobs: bool,
+    /// The database whose table `cron.job` it may have changed.
+    pub changed_cron: Option<DescriptorId>,
     /// Set if it has changed the regions of a database.
     pub places: Option<Box<PendingPlaces>>,
     /// The storage that its commit publishes.
@@ -101,7 +103,8 @@ impl Effects {
             wakes_jobs: _,
             // Rows may still be on their way to a reserved place, so a reservation lasts as long as the transaction.
             places: _,
-            // Only COMMIT sets it.
+            // Only COMMIT sets these.
+            changed_cron: _,
             private_storage: _,
         } = self;
         discarded.truncate(mark.discarded);

@@ -5,6 +5,7 @@
 
 pub mod analyzer;
 mod change_order;
+mod cron;
 pub mod deferred;
 mod effects;
 mod fixed_reads;
@@ -269,6 +270,9 @@ impl Tx {
             has_role_names = self.rename_job_users(node).await?;
             let written = row_ttl::write_schedules(&mut self, node).await;
             has_schedules = written?;
+        }
+        if self.has_ddl() || self.effects.changed_cron.is_some() {
+            has_schedules |= cron::write_schedules(&mut self, node).await?;
         }
         let temporary = published.as_ref().filter(|it| it.shared_version < it.version).map(|it| it.version);
         let temporary = self.own.session.take().zip(temporary);

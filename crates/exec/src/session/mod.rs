@@ -150,6 +150,8 @@ pub struct Session {
     caller: Option<ReadLocking>,
     /// FORCE ROW LEVEL SECURITY does not apply to its own statements.
     is_unforced: bool,
+    /// The job that it works for. It commits writes only while that has its claim (J1).
+    claim: Option<::jobs::Saver>,
 }
 
 /// The columns of a portal, and the format of each.
@@ -268,7 +270,13 @@ impl Session {
             nesting: Default::default(),
             caller: None,
             is_unforced: false,
+            claim: None,
         }
+    }
+
+    /// Lets it commit writes only while an attempt of a job has its claim (J1).
+    pub fn work_for(&mut self, claim: ::jobs::Saver) {
+        self.claim = Some(claim);
     }
 
     /// The settings that the client gets at start-up, as ParameterStatus messages.

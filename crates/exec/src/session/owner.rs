@@ -46,7 +46,10 @@ impl OwnerSession {
     }
 
     /// The same for any role, and without the exemption.
-    pub(super) fn of_role(
+    ///
+    /// # Errors
+    /// If the database does not exist, or a setting is invalid.
+    pub fn of_role(
         node: &Arc<Node>,
         catalog: &Snapshot,
         database: DescriptorId,
@@ -84,6 +87,11 @@ impl OwnerSession {
     /// Runs one statement as a transaction of its own.
     pub fn run_alone<'a>(&'a mut self, text: &'a str) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move { self.0.simple(text, &mut RowSink(Vec::new())).await.map(drop) })
+    }
+
+    /// See [`Session::work_for`].
+    pub fn work_for(&mut self, claim: Saver) {
+        self.0.work_for(claim);
     }
 
     /// What other tasks may use of the session while it runs a statement.

@@ -39,6 +39,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::functions::large_objects::PART,
     &crate::extensions::vector::registry::PART,
     &crate::search::registry::PART,
+    &crate::extensions::cron::PART,
     &crate::extensions::fuzzy::PART,
     &crate::extensions::intarray::PART,
     &crate::extensions::tablefunc::PART,

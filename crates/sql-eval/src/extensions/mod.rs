@@ -1,6 +1,7 @@
 //! The functions and operators of the extensions. [`datum::extensions`] lists the extensions, and defines their types.
 
 pub(crate) mod citext;
+pub mod cron;
 mod crypto;
 pub mod cube;
 pub(crate) mod fuzzy;

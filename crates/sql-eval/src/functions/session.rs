@@ -14,6 +14,9 @@ pub fn names() -> impl Iterator<Item = &'static str> {
         "setseed",
         crate::domains::SESSION_FUNCTION,
         crate::extensions::SECRET_BYTES,
+        crate::extensions::cron::CALLER,
+        crate::extensions::cron::NOTE_CHANGE,
+        crate::extensions::cron::SCHEDULE_PROBLEM,
         crate::search::definitions::SESSION_FUNCTION,
     ];
     NAMES

@@ -63,6 +63,18 @@ impl Session {
         self.run_block(&Arc::new(block)).await
     }
 
+    /// After CREATE EXTENSION: runs the script of pg_cron as the owner of its schema, if that extension is new.
+    pub(in crate::session) async fn create_cron_members(&mut self) -> Result<()> {
+        let (database, catalog) = (self.shared.database, self.parts()?.0.catalog.clone());
+        let extension = catalog.extension(database, datum::extensions::PG_CRON.name);
+        let schema = extension.and_then(|extension| catalog.schema_by_id(extension.schema));
+        let Some(schema) = schema.filter(|_| catalog.cron(database).is_none()) else { return Ok(()) };
+        let mut block = RoutineDescriptor::new("CREATE EXTENSION", Language::Sql, catalog::cron::SCRIPT);
+        block.settings.push(("search_path".to_owned(), "pg_catalog, pg_temp".to_owned()));
+        (block.security_definer, block.owner) = (true, schema.owner.clone());
+        self.run_block(&Arc::new(block)).await
+    }
+
     async fn run_routine(&mut self, call: &Invocation<'_>) -> Result<Vec<Datum>> {
         if self.nesting.depth == 0 {
             let is_alone = self.queue.is_empty() && self.tx.as_ref().is_some_and(|tx| tx.statements == 0);

@@ -38,6 +38,7 @@ impl Session {
             && matches!(portal.progress, Progress::New)
             && self.situation().sends_single_row(is_whole_transaction)
             && self.read_at.is_none()
+            && self.claim.is_none()
             && !self.shared.enforces_home_region(&self.node)
             && self.shared.limits().is_none_or(|limits| !limits.counts_writes())
     }

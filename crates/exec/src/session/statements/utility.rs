@@ -275,6 +275,11 @@ impl Session {
                         .await?;
                     done(tag)
                 }
+                statement @ Statement::Extension(sql::statement::ExtensionChange::Create { .. }) => {
+                    self.ddl(statement, portal, tag).await?;
+                    exec_operators::dml::boxed(self.create_cron_members()).await?;
+                    done(tag)
+                }
                 other => self.ddl(other, portal, tag).await.map(Completion::Done),
             }
         })

@@ -16,7 +16,7 @@ use datum::{Error, Result};
 use exec_operators::dml::{boxed, foreign_keys};
 use exec_state::basics::api::Severity;
 use exec_state::basics::conflict::serialization_failure;
-use exec_state::basics::error::is_retryable;
+use exec_state::basics::error::{from_txn, is_retryable};
 use exec_state::node::hot_rows::ReadKeys;
 use exec_state::node::tokens::wait_for_token;
 use exec_state::transaction::Tx;
@@ -150,6 +150,7 @@ impl Session {
             }
         };
 
+        self.shared.routines.has_changed_cron.store(false, Ordering::Relaxed);
         self.count_committed_ranges(write_count, committed.pieces);
         self.learn_from_commit(&seen, wrote);
         if let Some(places) = places {
@@ -253,7 +254,7 @@ impl Session {
             .detail("The id of the transaction has expired, because other nodes could not reach its node."))
     }
 
-    /// Waits for the client's token, and lets the commit validate the session's advisory locks.
+    /// Waits for the client's token, and lets the commit validate the session's advisory locks and the claim of its job.
     async fn add_conditions(&mut self, tx: &mut Tx) -> Result<()> {
         // SB3: a read-only transaction may write temporary tables, statistics and messages.
         if tx.catalog.is_standby() && tx.txn().has_writes() {
@@ -268,6 +269,12 @@ impl Session {
             && let Some(fence) = self.commit_fence().await?
         {
             tx.for_commit().add_read_with(fence, &self.node.catalog.version);
+        }
+        if let Some(claim) = self.claim.as_ref().filter(|_| !tx.changes_nothing()) {
+            claim.hold_in(tx.for_commit()).await.map_err(|error| from_txn(&error))?;
+        }
+        if self.shared.routines.has_changed_cron.load(Ordering::Relaxed) && tx.txn().has_writes() {
+            tx.effects.changed_cron = Some(self.shared.database);
         }
         Ok(())
     }

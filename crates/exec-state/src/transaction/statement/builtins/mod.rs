@@ -6,6 +6,7 @@
 
 mod compatibility;
 mod counters;
+mod cron;
 mod current_session;
 mod definition;
 mod event_triggers;
@@ -35,6 +36,7 @@ use crate::transaction::statement::{CatalogQuery, StatementSession};
 static FUNCTIONS: &[&[SessionFunction]] = &[
     compatibility::FUNCTIONS,
     counters::FUNCTIONS,
+    cron::FUNCTIONS,
     current_session::FUNCTIONS,
     event_triggers::FUNCTIONS,
     exactly_once::FUNCTIONS,
