@@ -33,7 +33,7 @@ use security::{Pending, Security, Throttle};
 use tokio_util::sync::CancellationToken;
 
 pub use password_login::Pass;
-pub use registry::Registry;
+pub use registry::{Entry, Registry};
 pub use watched::Watched;
 
 /// Limits of a gateway, and how its clients log in.
@@ -154,6 +154,11 @@ impl Gateway {
     /// The open connections.
     pub fn registry(&self) -> &Registry {
         &self.registry
+    }
+
+    /// A place among the connections for a session without a client. `None` if only reserved ones are free.
+    pub fn enter_for_job(&self) -> Option<Entry> {
+        self.registry.enter_leaving(self.config.connections_reserved)
     }
 
     /// The greatest number of connections.

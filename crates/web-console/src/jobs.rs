@@ -1,4 +1,6 @@
-//! The page of long work: the rows of holdfast_schedules and holdfast_jobs.
+//! The page of long work: the rows of holdfast_schedules, cron.job_run_details and holdfast_jobs.
+
+use std::time::Duration;
 
 use exec::job_list::ListedJob;
 use exec::jobs::JobState;
@@ -10,10 +12,12 @@ use super::layout::{note, paged, warning};
 use super::{Visit, units};
 
 const DESCRIPTION_BYTES_MAX: usize = 500;
+/// The runs are rows of tables, so they cannot be read without a quorum.
+const RUNS_WAIT_MAX: Duration = Duration::from_secs(2);
 
 pub async fn page(visit: &Visit<'_>) -> Html {
     let (sql, observer) = (&visit.parts().sql, visit.observer);
-    let (mut all, schedules) = tokio::join!(sql.jobs(), schedules(visit));
+    let (mut all, schedules, runs) = tokio::join!(sql.jobs(), schedules(visit), cron_runs(visit));
     all.found
         .retain(|job| job.role().map_or(observer.sees_cluster(), |role| observer.sees_sessions_of(role)));
     all.found.iter_mut().for_each(|it| it.hide_with(|stored| observer.hide_values(stored)));
@@ -33,7 +37,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         "Each node remembers its last 100 statements and checks that have taken a second or more, until it stops. \
          Backups and restores are stored.",
     );
-    [visit.missing(&all.missing, "Its jobs are missing."), schedules, table, pages, note]
+    [visit.missing(&all.missing, "Its jobs are missing."), schedules, runs, table, pages, note]
         .into_iter()
         .collect()
 }
@@ -81,6 +85,41 @@ fn cells(listed: &ListedJob, now: i64) -> [Html; 7] {
         optional(job.started.map(units::time)),
         optional(job.started.map(|started| units::between(started, job.ended.unwrap_or(now)))),
     ]
+}
+
+/// The table of the last runs of pg_cron, if there are any.
+async fn cron_runs(visit: &Visit<'_>) -> Html {
+    let sql = &visit.parts().sql;
+    let reading = tokio::time::timeout(RUNS_WAIT_MAX, scheduled_sql::recent_runs(sql, visit.observer));
+    let Ok(Ok(runs)) = reading.await else { return warning("The runs of scheduled SQL cannot be read now.") };
+    if runs.is_empty() {
+        return Html::default();
+    }
+    let now = sql.now();
+    let rows = runs.iter().map(|run| {
+        let tone = match run.status.as_str() {
+            "running" => Tone::Good,
+            "failed" => Tone::Bad,
+            _ => Tone::Plain,
+        };
+        [
+            html!("{}<small>{}, in {}</small>", run.job, run.schedule, run.database),
+            tone.badge(&run.status),
+            html!("{}<small>{}</small>", code(&run.command, DESCRIPTION_BYTES_MAX), run.role),
+            code(&run.message, DESCRIPTION_BYTES_MAX),
+            optional(run.started.map(units::time)),
+            optional(run.started.map(|started| units::between(started, run.ended.unwrap_or(now)))),
+        ]
+    });
+    let columns = [
+        Word("Scheduled SQL"),
+        Word("State"),
+        Long("Command"),
+        Long("Result"),
+        Number("Started (UTC)"),
+        Number("Duration"),
+    ];
+    table(columns, rows, "")
 }
 
 /// The table of schedules, if there are any.

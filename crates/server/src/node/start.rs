@@ -838,6 +838,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
     fn start_jobs(
         &mut self,
         node: &Arc<exec::Node>,
+        gateway: &Arc<Gateway>,
         publisher: &Arc<publisher::Service>,
         stores: Arc<dyn Stores>,
         cluster: u128,
@@ -886,6 +887,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let measured = Arc::downgrade(&expiry);
         self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
         self.spawn_until_stop("oldest expired rows", expiry.measure());
+        scheduled_sql::Service::new(node.clone(), gateway.clone()).add_kinds(&mut kinds);
         kinds.workers.push(exec::build_jobs::worker(node));
         self.spawn_until_stop("jobs", node.durable_jobs.clone().work(kinds));
         self.spawn_until_stop("fence", backups.clone().watch_fence());
@@ -946,7 +948,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             waits: waits.clone(),
         });
 
-        let backups = self.start_jobs(&node, &publisher, stores, identity.cluster, network.watch_versions());
+        let backups = self.start_jobs(&node, &gateway, &publisher, stores, identity.cluster, network.watch_versions());
         let zones = Zones { sql: node.clone(), network: network.clone() };
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
         let (pace, metrics) =
