@@ -315,6 +315,13 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("ttl-without-recheck", "--faults hand-over --workloads ttl", || {
         std::mem::forget(row_ttl::planted::plant(row_ttl::planted::Bug::TtlWithoutRecheck));
     }),
+    ("cron-runs-overlap", "--faults hand-over --workloads cron", || {
+        std::mem::forget(scheduled_sql::planted::plant(scheduled_sql::planted::Bug::CronRunsOverlap));
+    }),
+    ("cron-run-outlasts-claim", "--faults hand-over --workloads cron", || {
+        std::mem::forget(scheduled_sql::planted::plant(scheduled_sql::planted::Bug::CronRunOutlastsClaim));
+    }),
+    ("cron-misses-change", "--faults hand-over --workloads cron", || exec(exec::planted::Bug::CronMissesChange)),
     ("build-without-codebook", VECTORS, || exec(exec::planted::Bug::BuildWithoutCodebook)),
     ("update-keeps-old-cell", VECTORS, || exec(exec::planted::Bug::UpdateKeepsOldCell)),
     ("order-by-estimate", VECTORS, || exec(exec::planted::Bug::OrderByEstimate)),

@@ -15,6 +15,7 @@ mod commutative;
 mod copies;
 mod count;
 mod counter;
+mod cron;
 mod cut_off;
 mod ddl;
 mod ddl_objects;
@@ -169,6 +170,8 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("limits", |_| false, || Box::new(limits::Limits::default())),
     // Other workloads do not expect further databases, so it runs only if it is named.
     ("copies", |_| false, || Box::new(copies::Copies::default())),
+    // Its launcher would change the events of the seeds that have it, so it runs only if it is named.
+    ("cron", |_| false, || Box::new(cron::Cron::default())),
     // It needs the fault `ambush`, so it runs only if it is named.
     ("stranded", |_| false, || Box::new(stranded::Stranded::default())),
     // The same. The second one is right only with three nodes, and without other faults.
