@@ -15,7 +15,10 @@ impl Ddl<'_> {
     /// Creates the schema of the extension. The session runs the script afterwards.
     pub(super) async fn create_cron_schema(&mut self, asked: Option<&str>) -> Result<DescriptorId> {
         if asked.is_some_and(|asked| asked != "pg_catalog") {
-            self.notice(sqlstate::SUCCESSFUL_COMPLETION, "the objects of pg_cron are always in the schema cron");
+            self.notice(
+                sqlstate::SUCCESSFUL_COMPLETION,
+                "the objects of pg_cron are always in the schema cron",
+            );
         }
         // The launcher acts as this role, whoever has created the extension.
         let root = self.catalog().role_by_id(system::ROOT).map_or(system::OWNER, |it| it.name.as_str());
@@ -56,9 +59,10 @@ impl Ddl<'_> {
             if self.catalog().get(extension.id).is_none() {
                 continue;
             }
-            let new = self.catalog().get(*id).filter(|new| {
-                self.catalog().cron_of_member(new).is_some() && name_of(new) == name_of(old)
-            });
+            let new = self
+                .catalog()
+                .get(*id)
+                .filter(|new| self.catalog().cron_of_member(new).is_some() && name_of(new) == name_of(old));
             match (old, new) {
                 (_, None) => {
                     let message = format!(
@@ -70,9 +74,11 @@ impl Ddl<'_> {
                 }
                 (Descriptor::Table(old), Some(Descriptor::Table(new)))
                     if !self.rights().user.unrestricted
-                        && (old.triggers != new.triggers || new.referenced_by.len() > old.referenced_by.len()) =>
+                        && (old.triggers != new.triggers
+                            || new.referenced_by.len() > old.referenced_by.len()) =>
                 {
-                    let message = format!("must be superuser to add a trigger or a foreign key for cron.{}", old.name);
+                    let message =
+                        format!("must be superuser to add a trigger or a foreign key for cron.{}", old.name);
                     return Err(denied(message));
                 }
                 _ => {}

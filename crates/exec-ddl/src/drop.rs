@@ -680,7 +680,12 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    pub(super) async fn drop_schema(&mut self, name: &str, drop: &Drop, along: &mut Vec<String>) -> Result<()> {
+    pub(super) async fn drop_schema(
+        &mut self,
+        name: &str,
+        drop: &Drop,
+        along: &mut Vec<String>,
+    ) -> Result<()> {
         let Some(schema) = self.catalog().schema(self.database(), name).cloned() else {
             if drop.if_exists {
                 self.notice(

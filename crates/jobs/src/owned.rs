@@ -113,7 +113,11 @@ impl Jobs {
 
     /// Makes the schedule of an object due, and counts that in its state ([`Schedule::owner_changes`]). Call
     /// [`Jobs::announce`] after the commit.
-    pub fn note_change_of_owner<'a>(&'a self, txn: &'a mut Transaction, owner: u32) -> BoxFuture<'a, txn::Result<()>> {
+    pub fn note_change_of_owner<'a>(
+        &'a self,
+        txn: &'a mut Transaction,
+        owner: u32,
+    ) -> BoxFuture<'a, txn::Result<()>> {
         Box::pin(async move {
             let key = keys::schedule(ScheduleId(FIRST_ID + u64::from(owner)));
             let found: Option<Schedule> = records::locked(txn, key.clone()).await?;

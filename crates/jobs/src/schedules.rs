@@ -210,5 +210,7 @@ async fn change(txn: &mut Transaction, wanted: &ScheduleRef, action: Action) -> 
 fn owned(schedule: &Schedule) -> txn::Error {
     let message = format!("schedule \"{}\" belongs to a table or a database", schedule.name);
     let error = datum::Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message);
-    txn::Error::User(error.hint("ALTER TABLE ... RESET (ttl) drops that of a table, and DROP EXTENSION that of pg_cron."))
+    txn::Error::User(
+        error.hint("ALTER TABLE ... RESET (ttl) drops that of a table, and DROP EXTENSION that of pg_cron."),
+    )
 }

@@ -46,13 +46,16 @@ impl Timetable {
             "@weekly" => "0 0 * * 0",
             "@daily" | "@midnight" => "0 0 * * *",
             "@hourly" => "0 * * * *",
-            "@reboot" | "@restart" => return Err("A cluster has no start at which a job could run.".to_owned()),
+            "@reboot" | "@restart" => {
+                return Err("A cluster has no start at which a job could run.".to_owned());
+            }
             fields => fields,
         };
         let fields: Vec<&str> = fields.split_whitespace().collect();
         let &[minute, hour, day, month, weekday] = &fields[..] else { return Err(SYNTAX.to_owned()) };
         // In cron either kind of day is enough, unless one of the two fields begins with a star.
-        let parser = CronParser::builder().dom_and_dow(day.starts_with('*') || weekday.starts_with('*')).build();
+        let parser =
+            CronParser::builder().dom_and_dow(day.starts_with('*') || weekday.starts_with('*')).build();
         let pattern = format!("{minute} {hour} {} {month} {weekday}", day.replace('$', "L"));
         let cron = parser.parse(&pattern).map_err(|error| error.to_string())?;
         Ok(Timetable::Calendar { cron: Box::new(cron), is_hourly: hour.starts_with('*') })
@@ -127,7 +130,11 @@ mod tests {
             ("@midnight", "2026-01-02 00:00Z"),
             ("@annually", "2027-01-01 00:00Z"),
         ] {
-            assert_eq!(Timetable::parse(text).unwrap().next(now, &TimeZone::utc()), Some(at(expected)), "{text}");
+            assert_eq!(
+                Timetable::parse(text).unwrap().next(now, &TimeZone::utc()),
+                Some(at(expected)),
+                "{text}"
+            );
         }
         assert_eq!(Timetable::parse("0 0 30 2 *").unwrap().next(now, &TimeZone::utc()), None);
     }
@@ -147,15 +154,20 @@ mod tests {
             ("* * * * *", "2026-10-25 00:10Z", "2026-10-25 00:11Z"),
             ("* * * * *", "2026-10-25 00:59Z", "2026-10-25 01:00Z"),
         ] {
-            assert_eq!(Timetable::parse(text).unwrap().next(at(after), &zone), Some(at(expected)), "{text} {after}");
+            assert_eq!(
+                Timetable::parse(text).unwrap().next(at(after), &zone),
+                Some(at(expected)),
+                "{text} {after}"
+            );
         }
     }
 
     #[test]
     fn other_texts_are_refused() {
-        for text in ["", "0 seconds", "60 seconds", "-1 seconds", "seconds", "5 minutes", "@reboot", "@every 1s"]
-            .into_iter()
-            .chain(["* * * * * *", "* * * *", "61 * * * *", "é * * * *", "*/0 * * * *", "$ * * * *"])
+        for text in
+            ["", "0 seconds", "60 seconds", "-1 seconds", "seconds", "5 minutes", "@reboot", "@every 1s"]
+                .into_iter()
+                .chain(["* * * * * *", "* * * *", "61 * * * *", "é * * * *", "*/0 * * * *", "$ * * * *"])
         {
             assert!(Timetable::parse(text).is_err(), "{text}");
         }

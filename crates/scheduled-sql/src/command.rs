@@ -16,7 +16,8 @@ const NAME: &str = "pg_cron";
 pub async fn run(task: &RunTask, started: &Started, (pid, secret): (i32, i32)) -> Result<String> {
     let node = &task.service.node;
     let catalog = task.service.catalog().await.map_err(jobs::Error::into_sql)?;
-    let (Some(role), Some(database)) = (catalog.role_by_id(started.role), catalog.database_by_id(started.database))
+    let (Some(role), Some(database)) =
+        (catalog.role_by_id(started.role), catalog.database_by_id(started.database))
     else {
         return Err(gone());
     };
@@ -29,7 +30,8 @@ pub async fn run(task: &RunTask, started: &Started, (pid, secret): (i32, i32)) -
     };
     let mut session = Session::open(node.clone(), startup, pid, secret).await?;
     // The login goes by names, and one of them may have passed to another role or database meanwhile.
-    if session.shared().identity().session.id != started.role || session.shared().database != started.database {
+    if session.shared().identity().session.id != started.role || session.shared().database != started.database
+    {
         return Err(gone());
     }
     if !planted::on(Bug::CronRunOutlastsClaim) {

@@ -123,7 +123,8 @@ impl Launcher {
                 let next_due = if must_load { Some(node.now()) } else { next_due };
                 return Ok(Summary { changes: self.changes, next_due: next_due.map(exec::from_postgres) });
             }
-            let until = |at: i64| Duration::from_micros(u64::try_from(at - node.now()).unwrap_or(0)).min(TICK);
+            let until =
+                |at: i64| Duration::from_micros(u64::try_from(at - node.now()).unwrap_or(0)).min(TICK);
             let has_room = is_enabled && self.running.len() < RUNNING_MAX.get();
             let pause = next_due.filter(|_| has_room).map_or(TICK, until);
             tokio::select! {
@@ -156,7 +157,9 @@ impl Launcher {
             let Ok(timetable) = Timetable::parse(&entry.schedule) else { continue };
             let known = earlier.remove(&entry.id).filter(|known| known.schedule == entry.schedule);
             let from = match timetable {
-                Timetable::Seconds(_) => known.as_ref().and_then(|known| known.due).map_or(now, |due| due - 1),
+                Timetable::Seconds(_) => {
+                    known.as_ref().and_then(|known| known.due).map_or(now, |due| due - 1)
+                }
                 Timetable::Calendar { .. } if parsed.is_none() => continue,
                 Timetable::Calendar { .. } => now - LATE_MAX,
             };

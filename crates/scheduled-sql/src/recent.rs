@@ -37,7 +37,8 @@ pub fn recent_runs<'a>(node: &'a Arc<Node>, observer: &'a Observer) -> BoxFuture
     Box::pin(async move {
         let (catalog, role) = observer.catalog_and_role();
         let Some(role) = catalog.role_by_id(role) else { return Ok(Vec::new()) };
-        let open = catalog.databases().filter(|it| catalog.cron(it.id).is_some() && observer.may_connect(it.id));
+        let open =
+            catalog.databases().filter(|it| catalog.cron(it.id).is_some() && observer.may_connect(it.id));
         let databases: Vec<_> = open.cloned().collect();
         let mut runs = Vec::new();
         for database in databases {

@@ -41,7 +41,11 @@ impl RunTask {
             Ok(()) | Err(jobs::Error::Replaced) => {}
             Err(error) => {
                 let error = error.into_sql();
-                tracing::warn!(jobid = self.due.entry, sqlstate = error.code(), "cannot record a run of pg_cron");
+                tracing::warn!(
+                    jobid = self.due.entry,
+                    sqlstate = error.code(),
+                    "cannot record a run of pg_cron"
+                );
             }
         }
         ended.unwrap_or_else(|| node.now()).max(self.due.at)
@@ -96,7 +100,11 @@ impl RunTask {
 /// An error as libpq prints it.
 fn describe(error: &Error) -> String {
     let fields = error.fields();
-    let lines = [("ERROR", Some(&fields.message)), ("DETAIL", fields.detail.as_ref()), ("HINT", fields.hint.as_ref())];
+    let lines = [
+        ("ERROR", Some(&fields.message)),
+        ("DETAIL", fields.detail.as_ref()),
+        ("HINT", fields.hint.as_ref()),
+    ];
     let lines = lines.into_iter().filter_map(|(label, text)| Some(format!("{label}:  {}\n", text?)));
     lines.collect()
 }

@@ -138,7 +138,8 @@ impl Tables {
         self.begin().await?;
         // An earlier start or end of this entry may have had an unknown outcome.
         self.session.run(&format!("{CLOSE_RUNS} AND jobid = $1)"), vec![number(due.entry)]).await?;
-        let found = self.session.run(READ_ENTRY, vec![number(due.entry), text(&due.schedule), time(due.at)]).await?;
+        let found =
+            self.session.run(READ_ENTRY, vec![number(due.entry), text(&due.schedule), time(due.at)]).await?;
         let Some(row) = found.first() else { return self.commit().await.map(|()| None) };
         let [command, role_name, database_name, Datum::Int8(role), Datum::Int8(database)] = &row[..] else {
             return Err(altered());
@@ -157,7 +158,13 @@ impl Tables {
     }
 
     /// Records the end of a run. The due times up to `at` are skipped (CR3).
-    pub async fn end(&mut self, entry: i64, run: i64, (status, message): (&str, &str), at: i64) -> Result<()> {
+    pub async fn end(
+        &mut self,
+        entry: i64,
+        run: i64,
+        (status, message): (&str, &str),
+        at: i64,
+    ) -> Result<()> {
         self.begin().await?;
         self.session.run(END_RUN, vec![number(run), text(status), text(message), time(at)]).await?;
         self.session.run(ADVANCE, vec![number(entry), time(at)]).await?;

@@ -321,7 +321,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("cron-run-outlasts-claim", "--faults hand-over --workloads cron", || {
         std::mem::forget(scheduled_sql::planted::plant(scheduled_sql::planted::Bug::CronRunOutlastsClaim));
     }),
-    ("cron-misses-change", "--faults hand-over --workloads cron", || exec(exec::planted::Bug::CronMissesChange)),
+    ("cron-misses-change", "--faults hand-over --workloads cron", || {
+        exec(exec::planted::Bug::CronMissesChange)
+    }),
     ("build-without-codebook", VECTORS, || exec(exec::planted::Bug::BuildWithoutCodebook)),
     ("update-keeps-old-cell", VECTORS, || exec(exec::planted::Bug::UpdateKeepsOldCell)),
     ("order-by-estimate", VECTORS, || exec(exec::planted::Bug::OrderByEstimate)),

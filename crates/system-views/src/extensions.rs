@@ -152,7 +152,9 @@ fn extension(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let is_cron = found.extension.name == PG_CRON.name;
         let dumped = is_cron.then(|| ctx.catalog.snapshot.cron_dumped(found.schema));
         let for_dumped = |ty: Type, value: fn(DescriptorId) -> Datum| {
-            dumped.as_ref().map_or(Datum::Null, |ids| Datum::array(ty, ids.iter().copied().map(value).collect()))
+            dumped
+                .as_ref()
+                .map_or(Datum::Null, |ids| Datum::array(ty, ids.iter().copied().map(value).collect()))
         };
         rows.push([
             ("oid", oid(found.id)),

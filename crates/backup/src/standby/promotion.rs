@@ -199,7 +199,8 @@ impl Follower<'_> {
         }
         if !matches!(goal.reach, Reach::Demotion(_)) {
             // CR5: the lost tail may have runs, and the old primary may still start some.
-            let extensions: Vec<DescriptorId> = tx.catalog.all_crons().map(|cron| cron.extension.id).collect();
+            let extensions: Vec<DescriptorId> =
+                tx.catalog.all_crons().map(|cron| cron.extension.id).collect();
             for extension in extensions {
                 Jobs::pause_owned_schedule(tx.system_keys(), extension.0).await?;
             }

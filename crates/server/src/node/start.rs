@@ -948,7 +948,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             waits: waits.clone(),
         });
 
-        let backups = self.start_jobs(&node, &gateway, &publisher, stores, identity.cluster, network.watch_versions());
+        let backups =
+            self.start_jobs(&node, &gateway, &publisher, stores, identity.cluster, network.watch_versions());
         let zones = Zones { sql: node.clone(), network: network.clone() };
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
         let (pace, metrics) =

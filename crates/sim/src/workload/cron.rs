@@ -83,15 +83,17 @@ impl Workload for Cron {
         Box::pin(async move {
             if !self.has_gone_on.get() {
                 session.ask(&schedule("last", 0)).await?;
-                let runs: u64 = number(&session.ask("SELECT count(*) FROM cron_ticks WHERE job = 'last'").await?)?;
+                let runs: u64 =
+                    number(&session.ask("SELECT count(*) FROM cron_ticks WHERE job = 'last'").await?)?;
                 if runs == 0 {
                     return Ok(Some("a run of the last job".to_owned()));
                 }
                 self.has_gone_on.set(true);
             }
             session.ask("SELECT cron.unschedule(jobid) FROM cron.job").await?;
-            let open: u64 =
-                number(&session.ask("SELECT count(*) FROM cron.job_run_details WHERE end_time IS NULL").await?)?;
+            let open: u64 = number(
+                &session.ask("SELECT count(*) FROM cron.job_run_details WHERE end_time IS NULL").await?,
+            )?;
             if open > 0 || !session.ask(LAUNCHERS).await?.is_empty() {
                 return Ok(Some(format!("the end of the launcher, and of {open} runs")));
             }

@@ -12,7 +12,9 @@ use super::definition::{Call, SessionFunction, function};
 pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function(CALLER, |call| Ok(Datum::Oid(call.session.shared.calling_role().0))),
     function(NOTE_CHANGE, note_change),
-    function(SCHEDULE_PROBLEM, |call| Ok(Timetable::parse(call.text(0)).err().map_or(Datum::Null, Datum::text))),
+    function(SCHEDULE_PROBLEM, |call| {
+        Ok(Timetable::parse(call.text(0)).err().map_or(Datum::Null, Datum::text))
+    }),
 ];
 
 fn note_change(call: &Call<'_>) -> Result<Datum> {
