@@ -20,7 +20,7 @@ pub(crate) struct Derivation {
     pub iterations: NonZeroU32,
 }
 
-/// The key of a chain. Jobs and schedules store it instead of the passphrase.
+/// The key of a chain. Jobs and schedules store it instead of the passphrase, unless that has a name.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChainKey {
     pub(crate) derivation: Derivation,
@@ -41,9 +41,11 @@ impl ChainKey {
         }
     }
 
-    /// Whether it is the key of this passphrase.
-    pub async fn is_of(&self, env: &Env, passphrase: &str) -> bool {
-        ChainKey::derive(env, passphrase, self.derivation).await == *self
+    /// What recognises this key. It is the same each time.
+    pub fn check(&self) -> KeyCheck {
+        let mut block = Vec::new();
+        self.of_file(&self.derivation.salt, "test block").seal(0, &[], &mut block);
+        KeyCheck { derivation: self.derivation, block }
     }
 
     async fn derive(env: &Env, passphrase: &str, derivation: Derivation) -> ChainKey {
@@ -58,6 +60,21 @@ impl ChainKey {
     }
 }
 
+/// Recognises the key of a chain, and opens nothing. It tells no more about the passphrase than a manifest does.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyCheck {
+    derivation: Derivation,
+    /// An empty text, sealed with the key.
+    block: Vec<u8>,
+}
+
+impl KeyCheck {
+    /// The key, if this is its passphrase.
+    pub async fn key(&self, env: &Env, passphrase: &str) -> Option<ChainKey> {
+        Some(ChainKey::derive(env, passphrase, self.derivation).await).filter(|key| key.check() == *self)
+    }
+}
+
 impl fmt::Debug for ChainKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("ChainKey(..)")
@@ -68,18 +85,24 @@ impl fmt::Debug for ChainKey {
 #[derive(Default)]
 pub struct Keyring {
     passphrase: Option<String>,
+    given: Option<ChainKey>,
     known: Mutex<Vec<ChainKey>>,
 }
 
 impl Keyring {
     /// Opens the chains that have this passphrase; with `None`, those that are not encrypted.
     pub fn of_passphrase(passphrase: Option<String>) -> Keyring {
-        Keyring { passphrase, known: Mutex::default() }
+        Keyring { passphrase, given: None, known: Mutex::default() }
     }
 
     /// The same for a key.
     pub fn of_key(key: Option<ChainKey>) -> Keyring {
-        Keyring { passphrase: None, known: Mutex::new(key.into_iter().collect()) }
+        Keyring { passphrase: None, given: key.clone(), known: Mutex::new(key.into_iter().collect()) }
+    }
+
+    /// The key of [`Keyring::of_key`], with which a job also writes.
+    pub fn given(&self) -> Option<&ChainKey> {
+        self.given.as_ref()
     }
 
     /// The key for the manifest `name`, which has this derivation. Whether it is the right one shows later.

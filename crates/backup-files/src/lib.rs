@@ -31,7 +31,7 @@ use std::num::NonZeroU32;
 
 pub use block::Entry;
 pub use collection::{Collection, Layer};
-pub use encryption::{ChainKey, Keyring};
+pub use encryption::{ChainKey, KeyCheck, Keyring};
 pub use error::{Error, Result};
 pub use manifest::{Event, FileRef, Manifest, Piece, Totals};
 pub use merge::{Contents, Merge};

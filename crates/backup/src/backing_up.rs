@@ -13,7 +13,7 @@ mod selection;
 use std::sync::Arc;
 use std::time::Duration;
 
-use backup_files::{ChainKey, Collection, Keyring, LayerName, Manifest, Piece, Totals};
+use backup_files::{Collection, Keyring, LayerName, Manifest, Piece, Totals};
 use base::{Span, Timestamp};
 use bytes::Bytes;
 use catalog::backup::Scope;
@@ -30,6 +30,7 @@ use self::piece::Output;
 use crate::destination::Destination;
 use crate::error::{OrJobError as _, failed};
 use crate::reading::PathEnds;
+use crate::stored_key::StoredKey;
 use crate::{BACKUP, Check, Service, Shared, Summary, spans};
 
 /// How long a scheduled backup waits for a node. Then its schedule shows the error, and can go on elsewhere.
@@ -46,7 +47,7 @@ const SHORT_BESIDE_LOADS: Duration = Duration::from_secs(3);
 pub struct Target {
     pub scope: Scope,
     pub destination: Destination,
-    pub key: Option<ChainKey>,
+    pub key: StoredKey,
     pub has_history: bool,
 }
 
@@ -155,7 +156,7 @@ impl Worker for BackupWorker {
             let details: Details = decode(piece.details())?;
             let Checkpoint { location, step } =
                 decode(piece.job_checkpoint().map_or(&[][..], |bytes| bytes))?;
-            let collection = self.0.collection(&location, Keyring::of_key(details.target.key.clone()))?;
+            let collection = self.0.unlock(&location, &details.target.key).await?;
             let output = match step {
                 Step::Published { before: Ok(Some(before)), .. } if piece.stage() == CHECKING => {
                     self.0.check_piece(piece, &collection, &details.layer, &before).await
@@ -187,7 +188,7 @@ impl Service {
             Some(bytes) => decode(bytes).map(|Checkpoint { location, step }| (location, Some(step)))?,
             None => (self.locate(&details.target.destination).await?, None),
         };
-        let collection = self.collection(&location, Keyring::of_key(details.target.key.clone()))?;
+        let collection = self.unlock(&location, &details.target.key).await?;
         let checkpoint = |step| Checkpoint { location: location.clone(), step };
         let mut step = match step {
             Some(step) => step,
@@ -214,7 +215,7 @@ impl Service {
                 }
                 Step::Committed { mut manifest, warnings } => {
                     let is_divided = add_pieces(&mut manifest, &job.outputs().await?)?;
-                    collection.publish(&manifest, details.target.key.as_ref()).await.or_job_error()?;
+                    collection.publish(&manifest, collection.keys.given()).await.or_job_error()?;
                     if is_divided || details.layer.is_full() {
                         // What stopped attempts have left. If it stays, it expires with this layer.
                         drop(collection.discard(&details.layer, Some(&manifest)).await);

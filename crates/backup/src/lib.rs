@@ -24,6 +24,7 @@ mod show;
 mod spans;
 mod standby;
 mod statements;
+mod stored_key;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -77,6 +78,7 @@ pub struct Service {
     standby_gauges: standby::Gauges,
     backup_rate: admission::RateLimit,
     restore_rate: admission::RateLimit,
+    derived_keys: stored_key::DerivedKeys,
     selections: PerJob<backing_up::Selection>,
     checks: PerJob<backing_up::ChainCheck>,
     restores: PerJob<restoring::Input>,
@@ -94,6 +96,7 @@ impl Service {
             parts,
             backup_rate: admission::RateLimit::default(),
             restore_rate: admission::RateLimit::default(),
+            derived_keys: stored_key::DerivedKeys::default(),
             selections: PerJob::default(),
             checks: PerJob::default(),
             restores: PerJob::default(),

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use backup_files::{Keyring, LayerName};
+use backup_files::LayerName;
 use base::Timestamp;
 use bytes::Bytes;
 use jobs::{Error, NewJob, Outcome, PieceRun, Result, Run, Worker, decode, encode};
@@ -72,7 +72,7 @@ impl Service {
     async fn merge_increments(&self, details: Details) -> Result<()> {
         let Details { target, last, running_fulls } = details;
         let location = self.locate(&target.destination).await?;
-        let collection = self.collection(&location, Keyring::of_key(target.key))?;
+        let collection = self.unlock(&location, &target.key).await?;
         let listing = collection.list().await.or_job_error()?;
         for group in listing.groups_to_merge(&last, PERIOD.get(), &running_fulls) {
             collection.merge_increments(group).await.or_job_error()?;

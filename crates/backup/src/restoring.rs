@@ -10,7 +10,7 @@ pub(crate) mod writer;
 
 use std::sync::Arc;
 
-use backup_files::{ChainKey, Collection, Keyring, Layer, Totals};
+use backup_files::{Collection, Layer, Totals};
 use bytes::Bytes;
 use datum::error::sqlstate;
 use exec::restore_options::Options;
@@ -20,6 +20,7 @@ use proto::BoxFuture;
 use restore::{Plan, Source};
 use serde::{Deserialize, Serialize};
 
+use crate::stored_key::StoredKey;
 use crate::reading::PathEnds;
 use crate::{Check, Service, Shared, Summary, spans};
 
@@ -29,7 +30,7 @@ const WRITING: u8 = 1;
 #[derive(Serialize, Deserialize)]
 pub struct Details {
     pub location: Location,
-    pub key: Option<ChainKey>,
+    pub key: StoredKey,
     pub path: PathEnds,
     pub options: Options,
 }
@@ -129,7 +130,7 @@ impl Service {
 
     async fn input(&self, job: JobId, details: &Details) -> Result<Shared<Input>> {
         let load = async {
-            let collection = self.collection(&details.location, Keyring::of_key(details.key.clone()))?;
+            let collection = self.unlock(&details.location, &details.key).await?;
             let path = details.path.layers(&collection).await?;
             // The node of the statement had the version of the backup. This one may not have learned of it yet.
             self.require_version_of(&path).map_err(|error| jobs::Error::Interrupted(error.into_sql()))?;

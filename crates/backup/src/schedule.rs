@@ -129,7 +129,7 @@ impl State {
     /// the new destination.
     pub fn replace(schedule: &mut Schedule, mut new: State) -> datum::Result<()> {
         let old = State::decode(&schedule.state)?;
-        let goes_on = (&old.target.scope, &old.target.key) == (&new.target.scope, &new.target.key);
+        let goes_on = old.target.scope == new.target.scope && old.target.key.check() == new.target.key.check();
         if old.standby.is_some() && !(goes_on && new.standby.is_some()) {
             let message = "a schedule for a standby keeps that option and its passphrase";
             return Err(datum::Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
@@ -336,13 +336,14 @@ mod tests {
 
     use super::*;
     use crate::destination::Destination;
+    use crate::stored_key::StoredKey;
 
     const TARGET: &str = "00010165000001";
     const LAYER: &str = "016303000004";
 
     fn target() -> Target {
         let destination = Destination::Connection("e".into(), String::new());
-        Target { scope: Scope::Cluster, destination, key: None, has_history: true }
+        Target { scope: Scope::Cluster, destination, key: StoredKey::Unencrypted, has_history: true }
     }
 
     fn layer() -> LayerName {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use backup_files::{Collection, Keyring, LayerName, Manifest, Segment};
+use backup_files::{Collection, LayerName, Manifest, Segment};
 use base::Timestamp;
 use catalog::backup::PartKind;
 use datum::error::sqlstate;
@@ -22,7 +22,7 @@ const EVENTS_MAX: usize = 10_000;
 
 impl Service {
     pub(crate) async fn list_full_backups(&self, url: Secret) -> Result<Vec<FullBackup>> {
-        let (_, collection) = self.open(&backups::Collection { url, passphrase: None }).await?;
+        let (_, collection) = self.open(&backups::Collection { url, passphrase: None, passphrase_secret: None }).await?;
         let row = |Segment { full, increments, last }| FullBackup {
             path: full.path(),
             at: full.end,
@@ -85,7 +85,7 @@ impl Service {
                 {
                     let State { target, owner, .. } = State::decode(&schedule.state)?;
                     let location = self.locate(&target.destination).await?;
-                    collections.push((self.collection(&location, Keyring::of_key(target.key))?, Some(owner)));
+                    collections.push((self.unlock(&location, &target.key).await?, Some(owner)));
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use backup_files::{ChainKey, Collection, Keyring, LayerName, Moment};
+use backup_files::{ChainKey, Collection, KeyCheck, Keyring, LayerName, Moment};
 use base::Timestamp;
 use base::version::Version;
 use catalog::Descriptor;
@@ -22,6 +22,7 @@ use crate::backing_up::{self, Target};
 use crate::error::{OrJobError as _, UNDEFINED_FILE, failed};
 use crate::reading::PathEnds;
 use crate::schedule::{Standby, State};
+use crate::stored_key::StoredKey;
 use crate::{BACKUP, RESTORE, Service, Summary, restoring, whole_microseconds};
 
 /// How long RESTORE waits for the increment that will contain its moment, and how often it looks.
@@ -148,8 +149,8 @@ impl Service {
         }
         Ok(match (latest.and_then(|layer| layer.key), passphrase) {
             (None, Some(passphrase)) => {
-                for key in running {
-                    if key.is_of(&self.env, &passphrase.0).await {
+                for check in running {
+                    if let Some(key) = self.derive(&check, &passphrase.0).await {
                         return Ok(Some(key));
                     }
                 }
@@ -159,13 +160,13 @@ impl Service {
         })
     }
 
-    async fn keys_of_running_backups(&self, url: &Secret) -> Result<Vec<ChainKey>> {
+    async fn keys_of_running_backups(&self, url: &Secret) -> Result<Vec<KeyCheck>> {
         let destination = self.destination(&url.0)?;
         let mut keys = Vec::new();
         for bytes in self.node().durable_jobs.details_of(BACKUP).await? {
             let details: backing_up::Details = decode(&bytes)?;
             if details.target.destination == destination {
-                keys.extend(details.target.key);
+                keys.extend(details.target.key.check());
             }
         }
         keys.dedup();
@@ -236,6 +237,7 @@ impl Service {
 
     fn target(&self, backup: Backup, key: Option<ChainKey>) -> Result<Target> {
         let destination = self.destination(&backup.into.url.0)?;
+        let key = StoredKey::new(key, &backup.into);
         Ok(Target { scope: backup.scope, destination, key, has_history: backup.revision_history })
     }
 
@@ -247,7 +249,8 @@ impl Service {
         let (path, at) = collection.path(restore.backup.as_deref(), restore.as_of).await.or_job_error()?;
         let path = collection.layers(path).await.or_job_error()?;
         restore::check(self.node(), &self.source(&collection, &path, at).await?, &restore.options).await?;
-        let (full, key) = (path[0].manifest.name.clone(), path[0].key.clone());
+        let full = path[0].manifest.name.clone();
+        let key = StoredKey::new(path[0].key.clone(), &restore.from);
         let details = encode(&restoring::Details {
             location,
             key,
@@ -364,10 +367,15 @@ impl Service {
         if is_for_standby {
             self.check_standby_schedule(name.as_deref(), &backup, full.is_some(), &collection).await?;
         }
-        let old_key = existing.and_then(|old| State::decode(&old.state).ok()?.target.key);
-        let key = match (old_key, &backup.into.passphrase) {
-            (Some(key), Some(passphrase)) if key.is_of(&self.env, &passphrase.0).await => Some(key),
-            (_, passphrase) => self.new_key(&collection, &backup.into.url, passphrase.as_ref()).await?,
+        let passphrase = backup.into.passphrase.as_ref();
+        let old_check = existing.and_then(|old| State::decode(&old.state).ok()?.target.key.check());
+        let old_key = match old_check.zip(passphrase) {
+            Some((check, passphrase)) => self.derive(&check, &passphrase.0).await,
+            None => None,
+        };
+        let key = match old_key {
+            Some(key) => Some(key),
+            None => self.new_key(&collection, &backup.into.url, passphrase).await?,
         };
         let mut state = State::new(self.target(backup, key)?, full, retention, self.env.rng().next_u64());
         state.standby = is_for_standby.then(Standby::default);

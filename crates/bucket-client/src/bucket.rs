@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::backoff::Backoff;
 use base::env::Env;
 use bytes::Bytes;
-use external_storage::{Entry, Error, Location, Store};
+use external_storage::{Entry, Error, Location, Store, Versions};
 use external_storage::{check_folder, check_name, has_content, join};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use crate::clients::Clients;
 use crate::failure::Failure;
 use crate::transport::Transport;
+use crate::versions::Listing;
 
 /// A failed request is repeated for so long, and at least once: it may have failed on a connection that was too old.
 const RETRY_FOR: Duration = Duration::from_secs(3);
@@ -52,16 +53,16 @@ impl Bucket {
         Path::parse(join(&self.path, name)).map_err(|error| Error::Invalid(error.to_string()))
     }
 
-    async fn retrying<T, F: Future<Output = object_store::Result<T>>>(
+    async fn retrying<T, E: Into<Failure>, F: Future<Output = Result<T, E>>>(
         &self,
         request: impl Fn() -> F,
     ) -> Result<T, Failure> {
         let deadline = Instant::now() + RETRY_FOR;
         let mut retries = 0;
         loop {
-            let failure = match request().await {
+            let failure: Failure = match request().await {
                 Ok(answer) => return Ok(answer),
-                Err(error) => Failure::of(&error),
+                Err(error) => error.into(),
             };
             if !failure.may_pass_soon() || retries > 0 && Instant::now() > deadline {
                 return Err(failure);
@@ -119,8 +120,19 @@ impl Bucket {
     }
 
     async fn read(&self, key: &Path, range: Option<Range<u64>>) -> Result<Bytes, Failure> {
+        self.read_with(key, GetOptions { range: range.map(Into::into), ..GetOptions::default() }).await
+    }
+
+    fn read_error(&self, failure: Failure, name: &str) -> Error {
+        match failure.is_missing_file() {
+            true => Error::NotFound(name.to_owned()),
+            false => failure.into_error("read", &self.location, name),
+        }
+    }
+
+    async fn read_with(&self, key: &Path, options: GetOptions) -> Result<Bytes, Failure> {
         self.retrying(|| {
-            let options = GetOptions { range: range.clone().map(Into::into), ..GetOptions::default() };
+            let options = options.clone();
             async move { self.clients.files.get_opts(key, options).await?.bytes().await }
         })
         .await
@@ -162,17 +174,13 @@ impl Store for Bucket {
                 }
                 read => read,
             };
-            read.map_err(|failure| match failure.is_missing_file() {
-                true => Error::NotFound(name.to_owned()),
-                false => failure.into_error("read", &self.location, name),
-            })
+            read.map_err(|failure| self.read_error(failure, name))
         })
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<Vec<Entry>, Error>> {
         Box::pin(async move {
             check_folder(folder)?;
-            let with_slash = |path: &str| if path.is_empty() { String::new() } else { format!("{path}/") };
             let (top, prefix) = (with_slash(&self.path), with_slash(&join(&self.path, folder)));
             let (mut entries, mut token) = (Vec::new(), None);
             loop {
@@ -206,6 +214,36 @@ impl Store for Bucket {
             }
         })
     }
+
+    fn list_versions(&self) -> BoxFuture<'_, Result<Vec<Versions>, Error>> {
+        Box::pin(async move {
+            let Some(lister) = &self.clients.versions else {
+                return Ok(self.list("").await?.into_iter().map(Versions::from).collect());
+            };
+            let mut listing = Listing::new(with_slash(&self.path));
+            loop {
+                let page = self.retrying(|| lister.next_page(&listing)).await;
+                let added = page.and_then(|page| listing.add(page));
+                if !added.map_err(|failure| failure.into_error("list the versions of", &self.location, ""))? {
+                    return Ok(listing.into_files());
+                }
+            }
+        })
+    }
+
+    fn get_version<'a>(&'a self, name: &'a str, id: Option<&'a str>) -> BoxFuture<'a, Result<Bytes, Error>> {
+        Box::pin(async move {
+            let key = self.key(name)?;
+            // S3 calls a version `null` that was written without versioning. Later versions may lie above it.
+            let id = id.or(self.clients.versions.as_ref().map(|_| crate::versions::NULL));
+            let options = GetOptions { version: id.map(str::to_owned), ..GetOptions::default() };
+            self.read_with(&key, options).await.map_err(|failure| self.read_error(failure, name))
+        })
+    }
+}
+
+fn with_slash(path: &str) -> String {
+    if path.is_empty() { String::new() } else { format!("{path}/") }
 }
 
 /// Sorts the entries, and drops the empty objects `a/` that consoles and copying tools make for folders. They arrive

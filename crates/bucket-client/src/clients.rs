@@ -16,12 +16,18 @@ use object_store::list::PaginatedListStore;
 use object_store::{ObjectStore, RetryConfig};
 
 use crate::transport::Transport;
+use crate::versions::VersionLister;
+
+/// [`crate::named_keys`] replaces the name of a secret before it makes clients.
+const UNREAD: &str = "its secret has not been read";
 
 pub(crate) struct Clients {
     pub files: Arc<dyn ObjectStore>,
     pub listings: Arc<dyn PaginatedListStore>,
     /// Writes with a checksum header. S3's Object Lock needs one, and some other servers refuse it.
     pub with_checksums: Option<Arc<dyn ObjectStore>>,
+    /// Only for S3.
+    pub versions: Option<VersionLister>,
 }
 
 impl Clients {
@@ -30,11 +36,12 @@ impl Clients {
         let builder = configure_s3(location).map_err(invalid)?;
         // Not all servers can delete several files in one request.
         let builder =
-            builder.with_retry(once()).with_disable_bulk_delete(true).with_http_connector(transport);
+            builder.with_retry(once()).with_disable_bulk_delete(true).with_http_connector(transport.clone());
         let plain = builder.clone().build().map_err(invalid)?;
         let checking: Arc<dyn ObjectStore> =
             Arc::new(builder.with_checksum_algorithm(Checksum::SHA256).build().map_err(invalid)?);
-        Ok(Clients { with_checksums: Some(checking), ..Clients::of(plain) })
+        let versions = Some(VersionLister { signer: plain.clone(), transport });
+        Ok(Clients { with_checksums: Some(checking), versions, ..Clients::of(plain) })
     }
 
     pub fn of_cloud(location: &CloudLocation, transport: Transport) -> Result<Clients, Error> {
@@ -47,7 +54,7 @@ impl Clients {
                 .with_http_connector(transport)
                 .build()
                 .map(Clients::of),
-            Cloud::Azure { account } => configure_azure(&location.credentials)
+            Cloud::Azure { account } => configure_azure(location)?
                 .with_endpoint(location.server())
                 .with_account(account)
                 .with_container_name(&location.bucket)
@@ -65,7 +72,7 @@ impl Clients {
 
     fn of<T: ObjectStore + PaginatedListStore>(client: T) -> Clients {
         let client = Arc::new(client);
-        Clients { files: client.clone(), listings: client, with_checksums: None }
+        Clients { files: client.clone(), listings: client, with_checksums: None, versions: None }
     }
 }
 
@@ -86,6 +93,7 @@ fn configure_s3(location: &S3Location) -> object_store::Result<AmazonS3Builder> 
             token.iter().fold(builder, |builder, token| builder.with_token(token))
         }
         Credentials::Implicit => AmazonS3Builder::from_env(),
+        Credentials::Named(_) => return Err(object_store::Error::Generic { store: "S3", source: UNREAD.into() }),
     };
     if let Some(region) = &location.region {
         builder = builder.with_region(region);
@@ -115,6 +123,7 @@ fn configure_s3(location: &S3Location) -> object_store::Result<AmazonS3Builder> 
 fn configure_google(location: &CloudLocation) -> Result<GoogleCloudStorageBuilder, Error> {
     Ok(match &location.credentials {
         CloudCredentials::Implicit => GoogleCloudStorageBuilder::from_env(),
+        CloudCredentials::Named(_) => return Err(unusable(&location.bucket, UNREAD)),
         CloudCredentials::Token(token) => GoogleCloudStorageBuilder::new().with_bearer_token(token),
         CloudCredentials::Key(key) => {
             let file = STANDARD.decode(key).ok().and_then(|bytes| String::from_utf8(bytes).ok());
@@ -128,10 +137,11 @@ fn configure_google(location: &CloudLocation) -> Result<GoogleCloudStorageBuilde
     })
 }
 
-fn configure_azure(credentials: &CloudCredentials) -> MicrosoftAzureBuilder {
-    match credentials {
+fn configure_azure(location: &CloudLocation) -> Result<MicrosoftAzureBuilder, Error> {
+    Ok(match &location.credentials {
+        CloudCredentials::Named(_) => return Err(unusable(&location.bucket, UNREAD)),
         CloudCredentials::Implicit => MicrosoftAzureBuilder::from_env(),
         CloudCredentials::Token(token) => MicrosoftAzureBuilder::new().with_bearer_token_authorization(token),
         CloudCredentials::Key(key) => MicrosoftAzureBuilder::new().with_access_key(key),
-    }
+    })
 }

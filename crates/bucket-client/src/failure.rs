@@ -19,6 +19,12 @@ pub(crate) enum Failure {
     Unreadable(String),
 }
 
+impl From<object_store::Error> for Failure {
+    fn from(error: object_store::Error) -> Failure {
+        Failure::of(&error)
+    }
+}
+
 impl Failure {
     pub fn of(error: &object_store::Error) -> Failure {
         let top: &(dyn std::error::Error + 'static) = error;
@@ -26,18 +32,10 @@ impl Failure {
             if let Some(answer) = cause.downcast_ref::<RetryError>()
                 && let Some(status) = answer.status()
             {
-                let body = answer.body().unwrap_or_default();
-                return Failure::Answer {
-                    status,
-                    code: element(body, "Code"),
-                    message: element(body, "Message"),
-                };
+                return Failure::of_answer(status, answer.body().unwrap_or_default());
             }
             if let Some(error) = cause.downcast_ref::<HttpError>() {
-                return Failure::Transport(
-                    error.kind(),
-                    error.source().map(ToString::to_string).unwrap_or_default(),
-                );
+                return Failure::of_transport(error);
             }
         }
         match error {
@@ -47,6 +45,14 @@ impl Failure {
             }
             _ => Failure::Unreadable(error.to_string()),
         }
+    }
+
+    pub fn of_answer(status: StatusCode, body: &str) -> Failure {
+        Failure::Answer { status, code: element(body, "Code"), message: element(body, "Message") }
+    }
+
+    pub fn of_transport(error: &HttpError) -> Failure {
+        Failure::Transport(error.kind(), error.source().map(ToString::to_string).unwrap_or_default())
     }
 
     /// Whether a write may have failed for having a checksum, or for lacking one. A server that refuses the headers
@@ -178,11 +184,11 @@ fn secrets(location: &Location) -> Vec<&String> {
     match location {
         Location::S3(s3) => match &s3.credentials {
             Credentials::Specified { secret, token, .. } => token.iter().chain([secret]).collect(),
-            Credentials::Implicit => Vec::new(),
+            Credentials::Implicit | Credentials::Named(_) => Vec::new(),
         },
         Location::Cloud(cloud) => match &cloud.credentials {
             CloudCredentials::Key(secret) | CloudCredentials::Token(secret) => vec![secret],
-            CloudCredentials::Implicit => Vec::new(),
+            CloudCredentials::Implicit | CloudCredentials::Named(_) => Vec::new(),
         },
         Location::NodeLocal { .. } => Vec::new(),
     }

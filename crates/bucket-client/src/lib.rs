@@ -11,7 +11,9 @@
 mod bucket;
 mod clients;
 mod failure;
+mod named_keys;
 mod transport;
+mod versions;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,8 +22,10 @@ use base::env::Env;
 use external_storage::{Error, Location, Store, Stores};
 use outbound::{Dialer, Proxy};
 use parking_lot::Mutex;
+use security::secrets::Secrets;
 
 use crate::bucket::Bucket;
+use crate::named_keys::NamedBucket;
 use crate::transport::Transport;
 
 /// So many stores are kept, with the temporary keys that they have fetched.
@@ -31,15 +35,16 @@ const KEPT_MAX: usize = 16;
 pub struct BucketStores {
     env: Env,
     transport: Transport,
-    kept: Mutex<VecDeque<(Location, Arc<Bucket>)>>,
+    secrets: Secrets,
+    kept: Mutex<VecDeque<(Location, Arc<dyn Store>)>>,
 }
 
 impl BucketStores {
     /// Creates the stores. The first request opens a connection.
-    pub fn new(env: Env, proxy: Option<Proxy>) -> BucketStores {
+    pub fn new(env: Env, proxy: Option<Proxy>, secrets: Secrets) -> BucketStores {
         // The allowed destinations do not apply to backups. A changefeed checks its endpoint before it opens a store.
         let dialer = Dialer { env: env.clone(), allowed: None, proxy };
-        BucketStores { transport: Transport::new(dialer), env, kept: Mutex::default() }
+        BucketStores { transport: Transport::new(dialer), env, secrets, kept: Mutex::default() }
     }
 }
 
@@ -49,7 +54,12 @@ impl Stores for BucketStores {
         if let Some((_, bucket)) = kept.iter().find(|(known, _)| known == location) {
             return Ok(bucket.clone());
         }
-        let bucket = Arc::new(Bucket::new(self.env.clone(), self.transport.clone(), location.clone())?);
+        let env = self.env.clone();
+        let transport = self.transport.clone();
+        let bucket: Arc<dyn Store> = match location.secret() {
+            Some(_) => Arc::new(NamedBucket::new(env, transport, location.clone(), self.secrets.clone())),
+            None => Arc::new(Bucket::new(env, transport, location.clone())?),
+        };
         kept.push_front((location.clone(), bucket.clone()));
         kept.truncate(KEPT_MAX);
         Ok(bucket)

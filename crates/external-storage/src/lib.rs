@@ -27,6 +27,7 @@ use serde::{Deserialize, Serialize};
 pub use folder::Folder;
 pub use location::Location;
 pub use location::cloud::{Cloud, CloudCredentials, CloudLocation};
+pub use location::named_keys::secret_of;
 pub use location::s3::{Credentials, S3Location, ServerEncryption};
 pub use memory::MemoryStore;
 pub use name::{check_folder, check_name, join};
@@ -52,6 +53,16 @@ pub trait Store: Send + Sync + 'static {
 
     /// Deletes a file, if it exists.
     fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), Error>>;
+
+    /// All files with their versions, sorted by name. A store that cannot list versions gives the present files.
+    fn list_versions(&self) -> BoxFuture<'_, Result<Vec<Versions>, Error>> {
+        Box::pin(async move { Ok(self.list("").await?.into_iter().map(Versions::from).collect()) })
+    }
+
+    /// Reads a version that [`Store::list_versions`] has named.
+    fn get_version<'a>(&'a self, name: &'a str, _id: Option<&'a str>) -> BoxFuture<'a, Result<Bytes, Error>> {
+        self.get(name, None)
+    }
 }
 
 /// Opens the stores of locations.
@@ -76,6 +87,23 @@ pub struct Entry {
     pub name: String,
     /// Its size.
     pub bytes: u64,
+}
+
+/// A file, and what a bucket keeps of its past.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Versions {
+    /// Relative to the store.
+    pub name: String,
+    /// The oldest first. `None` is a version that the next write would replace.
+    pub ids: Vec<Option<String>>,
+    /// A delete marker hides it from other readers.
+    pub is_deleted: bool,
+}
+
+impl From<Entry> for Versions {
+    fn from(entry: Entry) -> Versions {
+        Versions { name: entry.name, ids: vec![None], is_deleted: false }
+    }
 }
 
 /// Why a store has not done what it was asked. No text has a secret. Nodes send these to each other, so new variants go

@@ -1,6 +1,7 @@
 //! [`Location`]: a parsed URL of a store.
 
 pub(crate) mod cloud;
+pub(crate) mod named_keys;
 mod query;
 pub(crate) mod s3;
 

@@ -22,6 +22,7 @@ mod reload;
 mod saslprep;
 pub mod scram;
 pub mod sealing;
+pub mod secrets;
 mod throttle;
 mod tls;
 pub mod token;

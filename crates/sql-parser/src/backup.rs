@@ -11,16 +11,18 @@ use crate::clause::{Argument, IfExists, JobCommand, TableTarget, Targets};
 
 const DETACHED: KnownOption = ("detached", None);
 pub(super) const PASSPHRASE: KnownOption = ("encryption_passphrase", Some(Argument::Passphrase));
+pub(super) const PASSPHRASE_SECRET: KnownOption = ("encryption_passphrase_secret", Some(Argument::PassphraseSecret));
 const REVISION_HISTORY: KnownOption = ("revision_history", None);
 const STANDBY: KnownOption = ("standby", None);
 
-const BACKUP_OPTIONS: [KnownOption; 3] = [REVISION_HISTORY, PASSPHRASE, DETACHED];
+const BACKUP_OPTIONS: [KnownOption; 4] = [REVISION_HISTORY, PASSPHRASE, PASSPHRASE_SECRET, DETACHED];
 const SCHEDULE_OPTIONS: [KnownOption; 2] =
     [("retention", Some(Argument::Retention)), ("first_run", Some(Argument::FirstRun))];
 const RESTORE_OPTIONS: &[KnownOption] = &[
     ("new_db_name", Some(Argument::NewDatabase)),
     ("into_db", Some(Argument::IntoDatabase)),
     PASSPHRASE,
+    PASSPHRASE_SECRET,
     DETACHED,
     ("skip_missing_foreign_keys", None),
     ("skip_missing_sequences", None),
@@ -29,6 +31,10 @@ const RESTORE_OPTIONS: &[KnownOption] = &[
 
 pub(super) fn has(operands: &[Operand], argument: Argument) -> bool {
     operands.iter().any(|operand| operand.argument == argument)
+}
+
+fn has_passphrase(operands: &[Operand]) -> bool {
+    has(operands, Argument::Passphrase) || has(operands, Argument::PassphraseSecret)
 }
 
 impl Parser<'_> {
@@ -101,7 +107,7 @@ impl Parser<'_> {
         self.expect(K::INTO)?;
         operands.push(self.operand(Argument::Url)?);
         // Nobody waits for a scheduled backup, so `detached` says nothing new.
-        let on = self.with_options(&[REVISION_HISTORY, PASSPHRASE, DETACHED, STANDBY], operands)?;
+        let on = self.with_options(&[REVISION_HISTORY, PASSPHRASE, PASSPHRASE_SECRET, DETACHED, STANDBY], operands)?;
         let (revision_history, standby) = (on.contains(&REVISION_HISTORY.0), on.contains(&STANDBY.0));
         self.expect_word("recurring")?;
         operands.push(self.operand(Argument::Recurring)?);
@@ -120,7 +126,7 @@ impl Parser<'_> {
     pub(super) fn show_backup(&mut self, operands: &mut Vec<Operand>) -> Result<JobCommand> {
         self.eat(K::FROM);
         self.source(operands)?;
-        self.with_options(&[PASSPHRASE], operands)?;
+        self.with_options(&[PASSPHRASE, PASSPHRASE_SECRET], operands)?;
         Ok(JobCommand::ShowBackup)
     }
 
@@ -134,13 +140,13 @@ impl Parser<'_> {
             } else if !has(operands, Argument::Url) && (self.eat_words(&["from", "latest"]) || self.is(K::IN))
             {
                 self.collection(operands)?;
-            } else if !has(operands, Argument::Passphrase) && self.is(K::WITH) {
-                self.with_options(&[PASSPHRASE], operands)?;
+            } else if !has_passphrase(operands) && self.is(K::WITH) {
+                self.with_options(&[PASSPHRASE, PASSPHRASE_SECRET], operands)?;
             } else {
                 break;
             }
         }
-        if has(operands, Argument::Passphrase) && !has(operands, Argument::Url) {
+        if has_passphrase(operands) && !has(operands, Argument::Url) {
             return Err(syntax("option \"encryption_passphrase\" needs IN with the URL of the backups")
                 .hint("The backups of schedules are read without it."));
         }

@@ -3,13 +3,13 @@
 use datum::Result;
 
 use super::ast::Operand;
-use super::backup::{PASSPHRASE, has};
+use super::backup::{PASSPHRASE, PASSPHRASE_SECRET, has};
 use super::jobs::{KnownOption, syntax};
 use super::keywords::K;
 use super::parser::Parser;
 use crate::clause::{Argument, ClusterAction, PromoteOption};
 
-const FOLLOW_OPTIONS: [KnownOption; 2] = [PASSPHRASE, ("delay", Some(Argument::Delay))];
+const FOLLOW_OPTIONS: [KnownOption; 3] = [PASSPHRASE, PASSPHRASE_SECRET, ("delay", Some(Argument::Delay))];
 const PROMOTE_OPTIONS: [KnownOption; 3] =
     [("demoted_at", Some(Argument::DemotedAt)), ("until", Some(Argument::Until)), ("force", None)];
 

@@ -54,6 +54,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("rpc", 5),
     ("sql-parser", 5),
     ("backup-files", 5),
+    ("audit-chain", 5),
     ("sql-deparse", 6),
     ("sql-optimizer", 6),
     ("storage-rocks", 6),
@@ -160,6 +161,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("hyper", &["outbound"]),
     ("jsonwebtoken", &["access-tokens"]),
     ("object_store", &["bucket-client"]),
+    ("quick-xml", &["bucket-client"]),
     ("icu_collator", &["collation"]),
 ];
 

@@ -71,7 +71,7 @@ impl Service {
         let mut state =
             State { scan: Scan::new(self, fresh, details.oldest()).await?, page: VecDeque::new() };
         let prefix = format!("{}-{:016x}", run.number(), run.attempt());
-        let mut writer = collection.writer(&details.layer, prefix, details.target.key.clone());
+        let mut writer = collection.writer(&details.layer, prefix, collection.keys.given().cloned());
         let (mut cursor, mut tally, mut sum) =
             (SpanCursor::default(), Tally::default(), None::<(usize, Sum)>);
         let add_sum = |sums: &mut Sums, sum: Option<(usize, Sum)>| {

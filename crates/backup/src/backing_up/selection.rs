@@ -244,7 +244,7 @@ impl Service {
             }
         }
         let prefix = format!("catalog-{:016x}", self.env.rng().next_u64());
-        let mut writer = collection.writer(&details.layer, prefix, details.target.key.clone());
+        let mut writer = collection.writer(&details.layer, prefix, collection.keys.given().cloned());
         for entry in entries {
             writer.push(entry);
             if writer.is_full() {

@@ -146,7 +146,7 @@ impl Service {
             let Some((following, position)) = following.and_then(|it| Some((it, it.position?))) else {
                 return Err(super::demotion::changed_role());
             };
-            let collection = self.open_with_key(&following.destination, following.key.as_ref()).await?;
+            let collection = self.open_with_key(&following.destination, &following.key).await?;
             let path = PathEnds { full: details.full.clone(), at: position }.layers(&collection).await?;
             let merge = collection.merge(&path, Contents::Catalog, &Span::all(), position).await;
             let descriptors = merge.or_job_error()?.all_rows().await.or_job_error()?;

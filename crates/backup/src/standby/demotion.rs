@@ -7,7 +7,7 @@
 //! ```
 //! Each step can be repeated, at any node.
 
-use backup_files::{ChainKey, Moment};
+use backup_files::Moment;
 use base::Timestamp;
 use catalog::keys;
 use jobs::{Action, Error, JobId, Protection, Result, Schedule, ScheduleRef};
@@ -17,6 +17,7 @@ use super::notes::{Fence, Fences};
 use super::promotion::warning;
 use super::record::{Demoted, Promotion, Standby};
 use super::{next_microsecond, refused};
+use crate::stored_key::StoredKey;
 use crate::schedule::{LAG, State};
 use crate::{BACKUP, MERGE, STANDBY, Service};
 
@@ -69,7 +70,7 @@ impl Service {
 
     /// Another cluster has taken over from this schedule.
     pub(super) async fn give_way(&self, fence: Fence, schedule: &Schedule, state: &State) -> Result<()> {
-        let replaced = Some((fence, state.target.key.as_ref()));
+        let replaced = Some((fence, &state.target.key));
         self.node().coordinator.repeat(RetryPolicy::DEFAULT, || self.demote_once(replaced)).await?;
         self.finish_demotion().await?;
         // This comes last, because the nodes look for the fence as long as the schedule exists.
@@ -81,7 +82,7 @@ impl Service {
         }
     }
 
-    async fn demote_once(&self, replaced: Option<(Fence, Option<&ChainKey>)>) -> datum::Result<()> {
+    async fn demote_once(&self, replaced: Option<(Fence, &StoredKey)>) -> datum::Result<()> {
         let mut tx = self.begin_tx().await?;
         let promoted_at = Promotion::read(tx.system_keys()).await?.map(|it| it.position);
         // A node that was stopped for long may act on a fence from before the last promotion of this cluster.
@@ -99,7 +100,7 @@ impl Service {
         let mut lost_after = None;
         if let Some((fence, key)) = replaced {
             demoted.fence = Some(fence);
-            demoted.key = key.cloned();
+            demoted.key = key.clone();
             lost_after = demoted.has_lost_tail(&fence).then_some(fence.position);
         }
         let protection = lost_after.map(|from| Protection { from, until: Timestamp::MAX });
@@ -196,9 +197,8 @@ impl Service {
     }
 
     pub(super) async fn fences_of(&self, state: &State) -> Result<Fences> {
-        let key = state.target.key.clone();
-        let collection = self.open_with_key(&state.target.destination, key.as_ref()).await?;
-        Ok(Fences::new(collection, key, state.owner))
+        let collection = self.open_with_key(&state.target.destination, &state.target.key).await?;
+        Ok(Fences::new(collection, state.owner))
     }
 }
 

@@ -20,6 +20,7 @@ use super::record::{Demoted, Following, Standby};
 use super::refused;
 use crate::destination::Destination;
 use crate::error::{OrJobError as _, failed};
+use crate::stored_key::StoredKey;
 use crate::planted::{self, Bug};
 use crate::{STANDBY, Service};
 
@@ -49,26 +50,27 @@ impl Service {
     ) -> Result<Vec<datum::Error>> {
         let destination = self.destination(&from.url.0)?;
         let mut warnings = Vec::new();
-        let (source, fence) = match self.read_standby().await? {
+        let (source, fence, own_key) = match self.read_standby().await? {
             Some(Standby::Following(following)) => {
-                let collection = self.open_source(&from, &destination, following.key.as_ref()).await?;
-                if Primary::read(&collection, following.owner).await?.is_none() {
+                let collection = self.open_source(&from, &destination, &following.key).await?;
+                let Some((_, key)) = Primary::read(&collection, following.owner).await? else {
                     let message = "this location does not have the backups that this standby follows";
                     return Err(refused(message, NEW_CLUSTER));
-                }
-                return self.follow_anew(caller, destination, delay).await.map(|()| warnings);
+                };
+                let key = key_to_store(&from, key, following.key.clone());
+                return self.follow_anew(caller, destination, key, delay).await.map(|()| warnings);
             }
             Some(Standby::Demoted(_)) => {
                 let (fence, key) = self.fence_without_loss().await?;
                 self.refuse_slots().await?;
-                let collection = self.open_source(&from, &destination, key.as_ref()).await?;
+                let collection = self.open_source(&from, &destination, &key).await?;
                 let source = await_source(&collection, fence.successor).await?;
                 self.await_feeds(fence.position).await?;
                 let cancelled = self.stop_jobs(true).await?;
                 warnings.extend(
                     cancelled.iter().map(|job| warning(format!("changefeed {} was canceled", job.0))),
                 );
-                (source, Some(fence))
+                (source, Some(fence), key)
             }
             None => {
                 if self.standby_schedule().await?.is_some() {
@@ -79,13 +81,13 @@ impl Service {
                 }
                 self.node().durable_jobs.transact(&(), |txn, ()| Box::pin(require_unused(txn))).await?;
                 self.refuse_slots().await?;
-                let collection = self.open_source(&from, &destination, None).await?;
-                (await_source(&collection, None).await?, None)
+                let collection = self.open_source(&from, &destination, &StoredKey::Unencrypted).await?;
+                (await_source(&collection, None).await?, None, StoredKey::Unencrypted)
             }
         };
         let following = Following {
             destination,
-            key: source.key,
+            key: key_to_store(&from, source.key, own_key),
             cluster: source.note.cluster,
             owner: source.owner,
             chain: source.chain,
@@ -126,11 +128,11 @@ impl Service {
         tx.commit(self.node()).await.map(drop)
     }
 
-    /// At a standby: changes the place and the delay, withdraws a promotion that waits, and starts a stopped job.
-    async fn follow_anew(&self, caller: Caller, destination: Destination, delay: Duration) -> Result<()> {
+    /// At a standby: changes the place, the stored key and the delay, withdraws a promotion that waits, and starts a stopped job.
+    async fn follow_anew(&self, caller: Caller, destination: Destination, key: StoredKey, delay: Duration) -> Result<()> {
         let jobs = &self.node().durable_jobs;
-        let context = (self, caller, destination, delay);
-        let changing = jobs.transact(&context, |txn, (service, caller, destination, delay)| {
+        let context = (self, caller, destination, key, delay);
+        let changing = jobs.transact(&context, |txn, (service, caller, destination, key, delay)| {
             Box::pin(async move {
                 let Some(Standby::Following(old)) = Standby::read(txn).await? else {
                     return Err(txn::Error::User(changed_role().into_sql()));
@@ -141,7 +143,7 @@ impl Service {
                     return Err(txn::Error::User(error.into_sql()));
                 }
                 let job = service.restart_follower(txn, Some(old.job), caller).await?;
-                Following { destination: destination.clone(), delay: *delay, job, goal: None, ..*old }
+                Following { destination: destination.clone(), key: key.clone(), delay: *delay, job, goal: None, ..*old }
                     .write(txn)
             })
         });
@@ -173,7 +175,7 @@ impl Service {
     }
 
     /// At a demoted cluster: the fence of the new primary, which has all its commits, and the key of their backups.
-    async fn fence_without_loss(&self) -> Result<(Fence, Option<ChainKey>)> {
+    async fn fence_without_loss(&self) -> Result<(Fence, StoredKey)> {
         if let Some((schedule, state)) = self.standby_schedule().await? {
             self.look_for_fence(&schedule, &state).await?;
         }
@@ -238,13 +240,18 @@ impl Service {
         &self,
         named: &backups::Collection,
         destination: &Destination,
-        key: Option<&ChainKey>,
+        key: &StoredKey,
     ) -> Result<Collection> {
         match named.passphrase {
             Some(_) => Ok(self.open(named).await?.1),
             None => self.open_with_key(destination, key).await,
         }
     }
+}
+
+/// `found` has opened the collection. Without a passphrase in the statement, the cluster keeps what it has stored.
+fn key_to_store(named: &backups::Collection, found: Option<ChainKey>, own: StoredKey) -> StoredKey {
+    if named.passphrase.is_some() { StoredKey::new(found, named) } else { own }
 }
 
 /// The primary with this owner, or the one that has begun the newest chain.

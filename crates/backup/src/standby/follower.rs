@@ -105,7 +105,7 @@ impl Follower<'_> {
         }
         let is_failover = matches!(reach, Some(Reach::Latest | Reach::Until(_)));
         let collection =
-            self.service.open_with_key(&self.following.destination, self.following.key.as_ref()).await?;
+            self.service.open_with_key(&self.following.destination, &self.following.key).await?;
         let mut finder = LayerFinder::new(is_failover);
         loop {
             if self.load.is_none() {

@@ -49,7 +49,7 @@ impl Service {
         if let Some(bytes) = run.checkpoint() {
             left.start = decode::<Key>(bytes)?;
         }
-        let collection = self.open_with_key(&following.destination, following.key.as_ref()).await?;
+        let collection = self.open_with_key(&following.destination, &following.key).await?;
         let layers = collection.layers(load.layers).await.or_job_error()?;
         let mut merge =
             collection.merge(&layers, Contents::Data, &left, Timestamp::MAX).await.or_job_error()?;

@@ -22,7 +22,7 @@ mod record;
 mod span_sets;
 mod watch;
 
-use backup_files::{ChainKey, Collection, Keyring};
+use backup_files::Collection;
 use base::Timestamp;
 use datum::error::sqlstate;
 use exec::backups::{Caller, RoleChange, StandbyState, StandbyStatus};
@@ -35,6 +35,7 @@ pub use self::gauges::Gauges;
 pub use self::record::Standby;
 use self::record::{Check, Promotion};
 use crate::destination::Destination;
+use crate::stored_key::StoredKey;
 use crate::error::failed;
 use crate::{Service, whole_microseconds};
 
@@ -106,8 +107,8 @@ impl Service {
         Ok(self.node().durable_jobs.transact(&(), |txn, ()| Box::pin(Standby::read(txn))).await?)
     }
 
-    async fn open_with_key(&self, destination: &Destination, key: Option<&ChainKey>) -> Result<Collection> {
-        self.collection(&self.locate(destination).await?, Keyring::of_key(key.cloned()))
+    async fn open_with_key(&self, destination: &Destination, key: &StoredKey) -> Result<Collection> {
+        self.unlock(&self.locate(destination).await?, key).await
     }
 
     async fn begin_tx(&self) -> datum::Result<Tx> {

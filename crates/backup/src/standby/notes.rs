@@ -83,15 +83,14 @@ impl Primary {
 /// The fences of one schedule.
 pub struct Fences {
     pub collection: Collection,
-    key: Option<ChainKey>,
     owner: u64,
     /// The fences before this one have undone demotions.
     next: u32,
 }
 
 impl Fences {
-    pub fn new(collection: Collection, key: Option<ChainKey>, owner: u64) -> Fences {
-        Fences { collection, key, owner, next: 0 }
+    pub fn new(collection: Collection, owner: u64) -> Fences {
+        Fences { collection, owner, next: 0 }
     }
 
     /// The fence of a promoted standby, if there is one.
@@ -101,7 +100,7 @@ impl Fences {
 
     /// Lets the standbys check the moment of a demotion, with [`was_demoted_at`].
     pub async fn note_demotion(&self, at: Timestamp) -> Result<()> {
-        self.collection.put_note(&demotion_name(self.owner, at), &[], self.key.as_ref()).await.or_job_error()
+        self.collection.put_note(&demotion_name(self.owner, at), &[], self.collection.keys.given()).await.or_job_error()
     }
 
     /// Tries to create a fence. Returns the one that counts: `own`, that of another standby, or the one that has undone
@@ -112,7 +111,7 @@ impl Fences {
             let found = match Fence::read(&self.collection, &name).await? {
                 Some(found) => found,
                 None => {
-                    let created = self.collection.create_note(&name, &encode(&own), self.key.as_ref()).await;
+                    let created = self.collection.create_note(&name, &encode(&own), self.collection.keys.given()).await;
                     decode(&created.or_job_error()?.body)?
                 }
             };

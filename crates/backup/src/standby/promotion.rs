@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use backup_files::{ChainKey, Moment};
+use backup_files::Moment;
 use base::Timestamp;
 use catalog::backup::Scope;
 use catalog::{Descriptor, DescriptorId, Snapshot, keys};
@@ -24,6 +24,7 @@ use super::record::{Following, Goal, Promotion, Standby};
 use super::span_sets::difference;
 use super::{next_microsecond, refused};
 use crate::backing_up::Target;
+use crate::stored_key::StoredKey;
 use crate::destination::Destination;
 use crate::planted::{self, Bug};
 use crate::schedule::State;
@@ -36,7 +37,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 #[derive(Serialize, Deserialize)]
 pub struct OwedFence {
     destination: Destination,
-    key: Option<ChainKey>,
+    key: StoredKey,
     owner: u64,
     fence: Fence,
 }
@@ -97,7 +98,7 @@ impl Service {
     async fn check_demotion(&self, following: &Following, reach: Reach) -> Result<()> {
         let is_final = following.goal.as_ref().is_some_and(|goal| goal.is_final);
         let (Reach::Demotion(at), false) = (reach, is_final) else { return Ok(()) };
-        let collection = self.open_with_key(&following.destination, following.key.as_ref()).await?;
+        let collection = self.open_with_key(&following.destination, &following.key).await?;
         if was_demoted_at(&collection, following.owner, at).await? {
             return Ok(());
         }
@@ -269,9 +270,9 @@ impl OwedFence {
 
     /// The inner error says that another cluster has won.
     async fn claim(&self, service: &Service, demoted_at: Option<Timestamp>) -> Result<Result<()>> {
-        let collection = service.open_with_key(&self.destination, self.key.as_ref()).await?;
+        let collection = service.open_with_key(&self.destination, &self.key).await?;
         let found =
-            Fences::new(collection, self.key.clone(), self.owner).claim(self.fence, demoted_at).await?;
+            Fences::new(collection, self.owner).claim(self.fence, demoted_at).await?;
         Ok(match found.successor {
             _ if found == self.fence => Ok(()),
             Some(_) => {
@@ -304,7 +305,7 @@ mod tests {
     fn the_checkpoint_keeps_its_bytes() {
         let fence = Fence { winner: 3, position: Timestamp::new(4, 0), successor: Some(5) };
         let destination = Destination::Connection("e".into(), String::new());
-        let owed = Some(OwedFence { destination, key: None, owner: 2, fence });
+        let owed = Some(OwedFence { destination, key: StoredKey::Unencrypted, owner: 2, fence });
         assert_eq!(Hex(&encode(&owed)).to_string(), concat!("0101", "01016500", "0002", "0304000105"));
     }
 }

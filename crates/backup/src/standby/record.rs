@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use backup_files::{ChainKey, LayerName};
+use backup_files::LayerName;
 use base::{Key, Span, Timestamp};
 use catalog::keys;
 use exec::backups::Reach;
@@ -13,6 +13,7 @@ use txn::Transaction;
 
 use super::notes::{Fence, Origin, ScheduleOptions};
 use crate::destination::Destination;
+use crate::stored_key::StoredKey;
 
 /// The state of a cluster that is no primary.
 #[derive(Clone, Serialize, Deserialize)]
@@ -28,7 +29,7 @@ pub enum Standby {
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Following {
     pub destination: Destination,
-    pub key: Option<ChainKey>,
+    pub key: StoredKey,
     /// The primary.
     pub cluster: u128,
     /// The owner of the primary's chains, which names its notes.
@@ -67,7 +68,7 @@ pub struct Demoted {
     /// The fence of the cluster that has taken over.
     pub fence: Option<Fence>,
     /// The key of its backups, which that cluster goes on using. It is stored with the fence.
-    pub key: Option<ChainKey>,
+    pub key: StoredKey,
 }
 
 /// The last promotion of a standby.
@@ -189,7 +190,7 @@ mod tests {
         };
         let following = Following {
             destination: Destination::Connection("e".into(), String::new()),
-            key: None,
+            key: StoredKey::Unencrypted,
             cluster: 1,
             owner: 2,
             chain: "c".into(),
@@ -205,7 +206,7 @@ mod tests {
         let layer = LayerName { chain: "c".into(), end: at(3), start: Some(at(2)), tag: 4 };
         let records = [
             encode(&Standby::Following(Box::new(following))),
-            encode(&Standby::Demoted(Demoted { at: Some(at(9)), fence: Some(fence), key: None })),
+            encode(&Standby::Demoted(Demoted { at: Some(at(9)), fence: Some(fence), key: StoredKey::Unencrypted })),
             encode(&Promotion { source_cluster: 1, position: at(2), schedule: Some((3, origin)) }),
             encode(&Load { layers: vec![layer], spans: vec![Span::new(Key::new("a"), Key::new("b"))] }),
             encode(&Primary { cluster: 1, schedule, origin: None }),

@@ -106,7 +106,7 @@ impl Service {
             let created = promotion.and_then(|it| it.schedule).filter(|(created, _)| *created == owner);
             let origin = created.map(|(_, origin)| origin);
             let note = Primary { cluster: self.parts.cluster, schedule: options.clone(), origin };
-            note.write(&fences.collection, owner, state.target.key.as_ref()).await?;
+            note.write(&fences.collection, owner, fences.collection.keys.given()).await?;
         }
         *watched = Some(Watched { destination, owner, options, fences });
         Ok(())

@@ -114,6 +114,10 @@ pub struct NodeConfig {
     pub allowed_destinations: Option<outbound::Destinations>,
     /// The proxy for the connections of subscriptions and changefeeds.
     pub outbound_proxy: Option<outbound::Proxy>,
+    /// The secrets that SQL may name.
+    pub secrets: security::secrets::Secrets,
+    /// Numbers and links the records of the audit log.
+    pub audit_chain: Option<Arc<audit_chain::Chain>>,
     /// Takes the records of the audit log. Without it they go to the log of the node.
     pub audit_file: Option<tokio::sync::mpsc::Sender<String>>,
     /// The default of `compatibility`.
@@ -142,6 +146,8 @@ impl Default for NodeConfig {
             secure: false,
             allowed_destinations: None,
             outbound_proxy: None,
+            secrets: security::secrets::Secrets::default(),
+            audit_chain: None,
             audit_file: None,
             compatibility: catalog::Compatibility::default(),
             slow_after: None,

@@ -67,9 +67,13 @@ impl Node {
         })
         .to_string();
         // A file that does not keep up must not stop statements. The log takes its records.
-        match &self.config.audit_file {
+        let write = |line: String| match &self.config.audit_file {
             Some(file) => file.try_send(line).unwrap_or_else(|refused| to_log(&refused.into_inner())),
             None => to_log(&line),
+        };
+        match &self.config.audit_chain {
+            Some(chain) => chain.append(line, write),
+            None => write(line),
         }
     }
 

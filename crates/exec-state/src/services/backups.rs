@@ -85,6 +85,8 @@ pub struct Collection {
     pub url: Secret,
     /// The passphrase, if it is encrypted. It is not empty.
     pub passphrase: Option<Secret>,
+    /// The name of the secret from which the passphrase was read. Then only this name may be stored (SE1).
+    pub passphrase_secret: Option<String>,
 }
 
 /// What is backed up, and where to.

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::named_keys::PREFIX;
 use super::query::{endpoint, is_word, parameters};
 use super::{encode, folder};
 use crate::redaction::HIDDEN;
@@ -59,6 +60,8 @@ pub enum CloudCredentials {
     Key(String),
     /// An OAuth access token.
     Token(String),
+    /// The secret with this name has the key or the token. Since cluster version 9.
+    Named(String),
 }
 
 impl CloudLocation {
@@ -104,7 +107,13 @@ impl CloudLocation {
             }
             (Some("implicit"), None, None) => CloudCredentials::Implicit,
             (Some("implicit"), ..) => return Err(format!("{AUTH}=implicit takes no keys")),
-            _ => return Err(format!("{AUTH} must be specified or implicit")),
+            (Some(auth), None, None) if auth.starts_with(PREFIX) => {
+                CloudCredentials::Named(auth[PREFIX.len()..].to_owned())
+            }
+            (Some(auth), ..) if auth.starts_with(PREFIX) => {
+                return Err(format!("{AUTH}={PREFIX}NAME takes no keys"));
+            }
+            _ => return Err(format!("{AUTH} must be specified or implicit, or {PREFIX}NAME")),
         };
         let endpoint_name = cloud.endpoint_parameter();
         let endpoint = given.remove(endpoint_name).map(|text| endpoint(endpoint_name, &text)).transpose()?;
@@ -112,6 +121,17 @@ impl CloudLocation {
             return Err(format!("unknown parameter {name}"));
         }
         Ok(CloudLocation { cloud, bucket: bucket.to_owned(), path, credentials, endpoint })
+    }
+}
+
+/// The key or the token in a query that has nothing else.
+pub(super) fn keys(cloud: &Cloud, query: &str) -> Option<CloudCredentials> {
+    let key_name = cloud.key_parameter();
+    let mut given = parameters(query, &[], &[key_name, TOKEN]).ok()?;
+    match (given.remove(key_name), given.remove(TOKEN)) {
+        (Some(key), None) => Some(CloudCredentials::Key(key)),
+        (None, Some(token)) => Some(CloudCredentials::Token(token)),
+        _ => None,
     }
 }
 
@@ -137,6 +157,7 @@ impl fmt::Display for CloudLocation {
         }
         match &self.credentials {
             CloudCredentials::Implicit => write!(f, "{AUTH}=implicit")?,
+            CloudCredentials::Named(name) => write!(f, "{AUTH}={PREFIX}{name}")?,
             CloudCredentials::Key(_) => write!(f, "{}={HIDDEN}", self.cloud.key_parameter())?,
             CloudCredentials::Token(_) => write!(f, "{TOKEN}={HIDDEN}")?,
         }

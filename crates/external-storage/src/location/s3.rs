@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::encode;
+use super::named_keys::PREFIX;
 use super::query::{endpoint, is_word, parameters};
 use crate::redaction::HIDDEN;
 
@@ -58,6 +59,8 @@ pub enum Credentials {
     },
     /// Each node finds its own, in its environment or at the cloud's metadata service.
     Implicit,
+    /// The secret with this name has the keys. Since cluster version 9.
+    Named(String),
 }
 
 /// How the server encrypts files.
@@ -82,7 +85,13 @@ impl S3Location {
             }
             (Some("implicit"), None, None, None) => Credentials::Implicit,
             (Some("implicit"), ..) => return Err(format!("{AUTH}=implicit takes no keys")),
-            _ => return Err(format!("{AUTH} must be specified or implicit")),
+            (Some(auth), None, None, None) if auth.starts_with(PREFIX) => {
+                Credentials::Named(auth[PREFIX.len()..].to_owned())
+            }
+            (Some(auth), ..) if auth.starts_with(PREFIX) => {
+                return Err(format!("{AUTH}={PREFIX}NAME takes no keys"));
+            }
+            _ => return Err(format!("{AUTH} must be specified or implicit, or {PREFIX}NAME")),
         };
         let is_path_style = take(PATH_STYLE).map(|text| text.to_ascii_lowercase().parse());
         let encryption = match (take(ENCRYPTION).as_deref(), take(KMS_ID)) {
@@ -116,6 +125,7 @@ impl fmt::Display for S3Location {
         match &self.credentials {
             Credentials::Specified { key_id, .. } => write!(f, "{KEY_ID}={key_id}&{SECRET}={HIDDEN}")?,
             Credentials::Implicit => write!(f, "{AUTH}=implicit")?,
+            Credentials::Named(name) => write!(f, "{AUTH}={PREFIX}{name}")?,
         }
         let (encryption, kms_id) = match &self.encryption {
             None => (None, None),
@@ -136,6 +146,13 @@ impl fmt::Display for S3Location {
             .iter()
             .try_for_each(|(name, value)| value.map_or(Ok(()), |value| write!(f, "&{name}={value}")))
     }
+}
+
+/// The keys in a query that has nothing else.
+pub(super) fn keys(query: &str) -> Option<Credentials> {
+    let mut given = parameters(query, &[KEY_ID], &[SECRET, TOKEN]).ok()?;
+    let key_id = given.remove(KEY_ID)?;
+    Some(Credentials::Specified { key_id, secret: given.remove(SECRET)?, token: given.remove(TOKEN) })
 }
 
 pub(super) fn check_bucket(bucket: &str) -> Result<(), String> {

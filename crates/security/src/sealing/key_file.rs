@@ -26,8 +26,22 @@ impl Secret {
         wipe(&mut content);
         let path = path.display();
         read.map_err(|error| Error(format!("cannot read {path}: {error}")))?;
-        key.map_err(|why| Error(format!("{path} {why}, but a key has 32 bytes: raw, in hex or in base64")))
+        key.map_err(|why| no_key(&path.to_string(), &why))
     }
+
+    /// The same for the value of a secret, which is overwritten. `origin` names it in the message.
+    ///
+    /// # Errors
+    /// If it is no key.
+    pub fn of_value(value: &mut [u8], origin: &str) -> crate::Result<Secret> {
+        let key = parse(value);
+        wipe(value);
+        key.map_err(|why| no_key(origin, &why))
+    }
+}
+
+fn no_key(origin: &str, why: &str) -> Error {
+    Error(format!("{origin} {why}, but a key has 32 bytes: raw, in hex or in base64"))
 }
 
 fn parse(content: &[u8]) -> Result<Secret, String> {

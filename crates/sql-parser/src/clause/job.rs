@@ -155,6 +155,8 @@ pub enum Argument {
     Url,
     /// The option `encryption_passphrase`.
     Passphrase,
+    /// The option `encryption_passphrase_secret`: the name of the secret that has the passphrase.
+    PassphraseSecret,
     /// The path of one full backup in its collection.
     Path,
     /// AS OF SYSTEM TIME
@@ -246,6 +248,7 @@ impl Argument {
         match self {
             Argument::Url => "the URL",
             Argument::Passphrase => "encryption_passphrase",
+            Argument::PassphraseSecret => "encryption_passphrase_secret",
             Argument::Path => "the path of the backup",
             Argument::AsOf => "AS OF SYSTEM TIME",
             Argument::Job => "the id of the job",

@@ -1,12 +1,15 @@
 //! [`ConnectionString`]: libpq's two forms, `key=value …` and `postgres://…`.
 //!
-//! Nothing comes from the environment or from files of the node. No error repeats a part of a string with a password.
+//! Only a named secret comes from the node, and nothing from its environment or its other files.
+//! No error repeats a part of a string with a password.
 
 use std::collections::BTreeMap;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
+/// Not an option of libpq: the name of the secret that has the password.
+const PASSWORD_SECRET: &str = "password_secret";
 const USED: &[&str] = &[
     "application_name",
     "channel_binding",
@@ -16,6 +19,7 @@ const USED: &[&str] = &[
     "hostaddr",
     "options",
     "password",
+    PASSWORD_SECRET,
     "port",
     "sslcert",
     "sslkey",
@@ -99,7 +103,26 @@ impl ConnectionString {
                 return Err(invalid(Mistake("invalid connection option \"{}\"", key.to_owned())));
             }
         }
-        Ok(ConnectionString(values))
+        let string = ConnectionString(values);
+        if string.get("password").is_some() && string.password_secret().is_some() {
+            return Err(invalid(Mistake("password and password_secret exclude each other", String::new())));
+        }
+        Ok(string)
+    }
+
+    /// The name of the secret that has the password.
+    pub fn password_secret(&self) -> Option<&str> {
+        self.get(PASSWORD_SECRET)
+    }
+
+    /// Whether it has that option, which older nodes refuse even if it is empty.
+    pub fn has_password_secret(&self) -> bool {
+        self.0.contains_key(PASSWORD_SECRET)
+    }
+
+    /// Sets the password, for one connection.
+    pub fn set_password(&mut self, password: String) {
+        self.0.insert("password".to_owned(), password);
     }
 
     /// A string as it was written, or, if it has secrets, its other options.

@@ -35,7 +35,12 @@ const SASL_FINAL: u32 = 12;
 /// Connects to the first server of the string that the operator allows and that accepts the login. `user` and
 /// `application` are the defaults of their options.
 pub(crate) async fn connect(node: &Node, text: &str, user: &str, application: &str) -> Result<Connection> {
-    let string = ConnectionString::parse(text)?;
+    let mut string = ConnectionString::parse(text)?;
+    if let Some(name) = string.password_secret() {
+        // Each connection asks anew, so the first one after a rotation has the new password.
+        let password = node.secret(name, Duration::ZERO).await?;
+        string.set_password(password);
+    }
     let login = Login::new(node, &string, user, application)?;
     let (mut refusal, mut failures): (Option<Error>, Vec<String>) = (None, Vec::new());
     for endpoint in string.endpoints()? {

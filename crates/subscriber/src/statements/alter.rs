@@ -12,7 +12,6 @@ use super::{
     NO_FAILOVER, Statement, already_exists, check_distinct, description, job_state, refusal, rely_on,
     submit_job,
 };
-use crate::client::ConnectionString;
 use crate::records::{self, Subscription, TableState};
 
 fn wrong_state(message: &str) -> Error {
@@ -39,7 +38,7 @@ impl Statement<'_> {
                     .await?;
             }
             A::Connection(text) => {
-                ConnectionString::parse(&text.0)?;
+                self.check_connection(&text.0)?;
                 subscription.connection.clone_from(&text.0);
             }
             A::Set => {

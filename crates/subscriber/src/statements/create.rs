@@ -8,7 +8,6 @@ use txn::Transaction;
 
 use super::options::{Options, STORED, syntax_error};
 use super::{NO_FAILOVER, Statement, already_exists, check_distinct, rely_on, submit_job};
-use crate::client::ConnectionString;
 use crate::records::{self, NewerOptions, Progress, Subscription, TableState};
 
 /// The options that say what the statement does, and are not stored.
@@ -62,7 +61,7 @@ impl Statement<'_> {
         if self.find(name).await?.is_some() {
             return Err(already_exists(name).into());
         }
-        ConnectionString::parse(connection)?;
+        self.check_connection(connection)?;
         check_distinct(publications)?;
         subscription.id = self.node.next_oid().await?;
         let mut new = NewSubscription {

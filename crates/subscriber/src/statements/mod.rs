@@ -22,6 +22,7 @@ use sql::statement::{SubscriptionAction, SubscriptionChange};
 use txn::Transaction;
 
 use crate::KIND;
+use crate::client::ConnectionString;
 use crate::records::{self, Subscription};
 use crate::remote::{Remote, could_not};
 
@@ -76,6 +77,15 @@ impl Statement<'_> {
             true => Ok(()),
             false => Err(refusal(sqlstate::INSUFFICIENT_PRIVILEGE, format!("must be superuser to {to}"))),
         }
+    }
+
+    fn check_connection(&self, text: &str) -> Result<()> {
+        let string = ConnectionString::parse(text)?;
+        if string.has_password_secret() {
+            let name = string.password_secret().unwrap_or_default();
+            self.node.check_secret_name(name, self.caller.rights.user.unrestricted)?;
+        }
+        Ok(())
     }
 
     fn require_alone(&self, what: &str) -> Result<()> {

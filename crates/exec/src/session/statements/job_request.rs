@@ -116,6 +116,14 @@ impl JobRequest {
             if text.is_empty() && !matches!(argument, Argument::FeedOption { .. }) {
                 return Err(invalid(format!("{} must not be empty", argument.name())));
             }
+            let secret = match argument {
+                Argument::PassphraseSecret => Some(text.clone()),
+                Argument::Url => external_storage::secret_of(&text),
+                _ => None,
+            };
+            if let Some(name) = secret {
+                session.node.check_secret_name(&name, session.rights.user.unrestricted)?;
+            }
             replacements.extend(described(operand, &text).map(|shown| (operand.place.clone(), shown)));
             match argument {
                 Argument::EndTime => end_time = Some(to_timestamp(value, ty, TimeBound::Exact, &eval)?),
@@ -144,7 +152,7 @@ impl JobRequest {
                 let database = self.name(Argument::NewDatabase)?.or(self.name(Argument::IntoDatabase)?);
                 let restore = Restore {
                     options: restore_options(&self.session, targets, database, flags),
-                    from: self.collection()?,
+                    from: self.collection().await?,
                     backup: self.path(),
                     as_of: self.as_of,
                 };
@@ -227,11 +235,14 @@ impl JobRequest {
             C::ShowSchedule => self.show_schedule().await?,
             C::ShowBackups => rows(&node.backups()?.full_backups(self.url()?).await?, job_rows::full_backup),
             C::ShowBackup => {
-                let objects = node.backups()?.objects(self.collection()?, self.path(), self.as_of).await?;
+                let objects = node.backups()?.objects(self.collection().await?, self.path(), self.as_of).await?;
                 rows(&objects, job_rows::object)
             }
             C::ShowHistory { table } => {
-                let from = self.value(Argument::Url).map(|_| self.collection()).transpose()?;
+                let from = match self.value(Argument::Url) {
+                    Some(_) => Some(self.collection().await?),
+                    None => None,
+                };
                 rows(&node.backups()?.history(from, table.clone()).await?, job_rows::event)
             }
             C::ShowConnections => {
@@ -242,7 +253,7 @@ impl JobRequest {
 
     async fn backup(&self, targets: &Targets, revision_history: bool) -> Result<Backup> {
         let scope = scope(&self.session, targets, self.as_of).await?;
-        Ok(Backup { scope, into: self.collection()?, revision_history })
+        Ok(Backup { scope, into: self.collection().await?, revision_history })
     }
 
     async fn alter_cluster(&self, action: ClusterAction) -> Result<Reply> {
@@ -251,7 +262,7 @@ impl JobRequest {
         let change = match action {
             ClusterAction::Follow => {
                 let delay = self.duration(Argument::Delay).transpose()?.unwrap_or_default();
-                RoleChange::Follow { from: self.collection()?, delay }
+                RoleChange::Follow { from: self.collection().await?, delay }
             }
             ClusterAction::Demote => RoleChange::Demote,
             ClusterAction::Promote(option) => {
@@ -432,8 +443,16 @@ impl JobRequest {
         Caller { role: self.session.user.clone(), description: self.description.clone() }
     }
 
-    fn collection(&self) -> Result<Collection> {
-        Ok(Collection { url: self.url()?, passphrase: self.text(Argument::Passphrase).map(Secret) })
+    async fn collection(&self) -> Result<Collection> {
+        let passphrase_secret = self.text(Argument::PassphraseSecret);
+        let passphrase = match (self.text(Argument::Passphrase), &passphrase_secret) {
+            (Some(_), Some(_)) => {
+                return Err(invalid("encryption_passphrase and encryption_passphrase_secret exclude each other"));
+            }
+            (None, Some(name)) => Some(self.session.node.secret(name, Duration::ZERO).await?),
+            (passphrase, None) => passphrase,
+        };
+        Ok(Collection { url: self.url()?, passphrase: passphrase.map(Secret), passphrase_secret })
     }
 
     fn url(&self) -> Result<Secret> {
