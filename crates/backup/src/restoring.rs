@@ -20,8 +20,8 @@ use proto::BoxFuture;
 use restore::{Plan, Source};
 use serde::{Deserialize, Serialize};
 
-use crate::stored_key::StoredKey;
 use crate::reading::PathEnds;
+use crate::stored_key::StoredKey;
 use crate::{Check, Service, Shared, Summary, spans};
 
 const WRITING: u8 = 1;

@@ -129,7 +129,8 @@ impl State {
     /// the new destination.
     pub fn replace(schedule: &mut Schedule, mut new: State) -> datum::Result<()> {
         let old = State::decode(&schedule.state)?;
-        let goes_on = old.target.scope == new.target.scope && old.target.key.check() == new.target.key.check();
+        let goes_on =
+            old.target.scope == new.target.scope && old.target.key.check() == new.target.key.check();
         if old.standby.is_some() && !(goes_on && new.standby.is_some()) {
             let message = "a schedule for a standby keeps that option and its passphrase";
             return Err(datum::Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)

@@ -22,7 +22,8 @@ const EVENTS_MAX: usize = 10_000;
 
 impl Service {
     pub(crate) async fn list_full_backups(&self, url: Secret) -> Result<Vec<FullBackup>> {
-        let (_, collection) = self.open(&backups::Collection { url, passphrase: None, passphrase_secret: None }).await?;
+        let (_, collection) =
+            self.open(&backups::Collection { url, passphrase: None, passphrase_secret: None }).await?;
         let row = |Segment { full, increments, last }| FullBackup {
             path: full.path(),
             at: full.end,

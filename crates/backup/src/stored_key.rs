@@ -76,7 +76,8 @@ impl Service {
             }
         }
         let message = format!("secret \"{secret}\" no longer has the passphrase of this chain of backups");
-        let hint = "Put the earlier value back, or begin a new chain with BACKUP or CREATE OR REPLACE SCHEDULE.";
+        let hint =
+            "Put the earlier value back, or begin a new chain with BACKUP or CREATE OR REPLACE SCHEDULE.";
         Err(Error::External(datum::Error::new(sqlstate::INVALID_PARAMETER_VALUE, message).hint(hint)))
     }
 

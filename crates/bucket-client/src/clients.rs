@@ -93,7 +93,9 @@ fn configure_s3(location: &S3Location) -> object_store::Result<AmazonS3Builder> 
             token.iter().fold(builder, |builder, token| builder.with_token(token))
         }
         Credentials::Implicit => AmazonS3Builder::from_env(),
-        Credentials::Named(_) => return Err(object_store::Error::Generic { store: "S3", source: UNREAD.into() }),
+        Credentials::Named(_) => {
+            return Err(object_store::Error::Generic { store: "S3", source: UNREAD.into() });
+        }
     };
     if let Some(region) = &location.region {
         builder = builder.with_region(region);

@@ -64,7 +64,8 @@ impl NamedBucket {
             secrets::Error::Unavailable { .. } => Error::Failed(error.to_string()),
         })?;
         let location = self.location.with_keys(&value);
-        let location = location.map_err(|keys| Error::Failed(format!("secret \"{name}\" must have {keys}")))?;
+        let location =
+            location.map_err(|keys| Error::Failed(format!("secret \"{name}\" must have {keys}")))?;
         let mut opened = self.opened.lock();
         if let Some((_, bucket)) = opened.as_ref().filter(|(known, _)| *known == location) {
             return Ok(bucket.clone());

@@ -101,7 +101,9 @@ fn url_of(listener: &TcpListener) -> String {
 }
 
 fn open(url: &str) -> Arc<dyn Store> {
-    BucketStores::new(base::env::os::env(), None, Secrets::default()).open(&Location::parse(url, NodeId(1)).unwrap()).unwrap()
+    BucketStores::new(base::env::os::env(), None, Secrets::default())
+        .open(&Location::parse(url, NodeId(1)).unwrap())
+        .unwrap()
 }
 
 async fn names(store: &dyn Store, folder: &str) -> Vec<String> {

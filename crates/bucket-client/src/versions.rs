@@ -63,9 +63,11 @@ impl VersionLister {
             query.extend((!version.is_empty()).then_some(("version-id-marker", version.as_str())));
         }
         let options = SignedUrlOptions::default().with_query(query);
-        let url = self.signer.signed_url_opts(Method::GET, &Path::default(), SIGNATURE_TIME, &options).await?;
+        let url =
+            self.signer.signed_url_opts(Method::GET, &Path::default(), SIGNATURE_TIME, &options).await?;
         let request = Request::get(url.as_str()).body(HttpRequestBody::empty());
-        let request = request.map_err(|_| Failure::Unreadable("a marker makes the URL invalid".to_owned()))?;
+        let request =
+            request.map_err(|_| Failure::Unreadable("a marker makes the URL invalid".to_owned()))?;
         let answer = self.transport.call(request).await.map_err(|error| Failure::of_transport(&error))?;
         let status = answer.status();
         let body = answer.into_body().bytes().await.map_err(|error| Failure::of_transport(&error))?;
@@ -121,7 +123,9 @@ mod tests {
     #[test]
     fn the_versions_of_a_file_may_span_pages() {
         let item = |kind: &str, key: &str, id: &str, is_latest: bool| {
-            format!("<{kind}><Key>{key}</Key><VersionId>{id}</VersionId><IsLatest>{is_latest}</IsLatest></{kind}>")
+            format!(
+                "<{kind}><Key>{key}</Key><VersionId>{id}</VersionId><IsLatest>{is_latest}</IsLatest></{kind}>"
+            )
         };
         let first = item("Version", "top/a", "3", true)
             + &item("DeleteMarker", "top/a", "x", false)

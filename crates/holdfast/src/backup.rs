@@ -1,20 +1,34 @@
 //! `holdfast backup …`: commands on backups that need no cluster.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
 use backup_files::{Collection, Error, Keyring, Limits, Moment, Report};
 use clap::{Args, Subcommand};
 
-use crate::external_io::{open_store, proxy};
+use crate::external_io::{BucketOptions, open_store};
 
 /// So many files that belong to no backup are named.
 const UNUSED_SHOWN: usize = 20;
 
-/// A backup is damaged: exit status 3.
+/// A backup or an audit log is damaged: exit status 3.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Damage(String);
+
+impl Damage {
+    /// An error that names the first problem, if there is one.
+    pub fn check(problems: &[impl std::fmt::Display]) -> Result<()> {
+        match problems {
+            [] => Ok(()),
+            [problem] => Err(Damage(problem.to_string()).into()),
+            [first, others @ ..] => {
+                Err(Damage(format!("{first}, and {} more problems", others.len())).into())
+            }
+        }
+    }
+}
 
 /// Commands on backups.
 #[derive(Subcommand, Debug)]
@@ -38,20 +52,14 @@ pub struct VerifyOptions {
     /// The passphrase of encrypted backups. Other users of the machine can see a flag, but not the variable.
     #[arg(long, env = "HOLDFAST_ENCRYPTION_PASSPHRASE", hide_env_values = true, value_name = "TEXT")]
     encryption_passphrase: Option<String>,
+    /// The name of the secret that has this passphrase. It takes precedence.
+    #[arg(long, env = "HOLDFAST_ENCRYPTION_PASSPHRASE_SECRET", value_name = "NAME")]
+    encryption_passphrase_secret: Option<String>,
     /// Read only the chain of this full backup, as SHOW BACKUPS names it.
     #[arg(long, value_name = "PATH")]
     backup: Option<String>,
-    /// HTTP proxy for the bucket, such as http://proxy.example.com:3128 [default: none].
-    #[arg(long, env = "HOLDFAST_OUTBOUND_PROXY", value_name = "URL", hide_env_values = true)]
-    outbound_proxy: Option<String>,
-    /// Hosts that are reached without the proxy [default: none].
-    #[arg(
-        long,
-        env = "HOLDFAST_OUTBOUND_PROXY_BYPASS",
-        value_name = "HOST[:PORT],...",
-        value_delimiter = ','
-    )]
-    outbound_proxy_bypass: Option<Vec<String>>,
+    #[command(flatten)]
+    bucket: BucketOptions,
 }
 
 impl std::fmt::Debug for VerifyOptions {
@@ -62,15 +70,26 @@ impl std::fmt::Debug for VerifyOptions {
 
 /// Runs the command.
 pub fn run(BackupCommand::Verify(options): BackupCommand) -> Result<()> {
-    let proxy = proxy(options.outbound_proxy.as_deref(), options.outbound_proxy_bypass.as_deref())?;
-    let VerifyOptions { url, external_io_dir, encryption_passphrase, backup, .. } = options;
+    let VerifyOptions {
+        url,
+        external_io_dir,
+        encryption_passphrase,
+        encryption_passphrase_secret,
+        backup,
+        bucket,
+    } = options;
     let scratch = tempfile::tempdir().context("cannot create a temporary directory")?;
     let verified = crate::runtime::build(2)?.block_on(async {
         let env = base::env::os::env();
+        let (proxy, secrets) = bucket.read(&env)?;
+        let passphrase = match &encryption_passphrase_secret {
+            Some(name) => Some(secrets.text(name, Duration::ZERO).await?),
+            None => encryption_passphrase.filter(|text| !text.is_empty()),
+        };
         let collection = Collection {
-            store: open_store(&env, &url, external_io_dir.as_deref(), proxy)?,
+            store: open_store(&env, &url, external_io_dir.as_deref(), proxy, secrets)?,
             env,
-            keys: Keyring::of_passphrase(encryption_passphrase.filter(|text| !text.is_empty())),
+            keys: Keyring::of_passphrase(passphrase),
             limits: Limits::default(),
             scratch_dir: scratch.path().to_owned(),
         };
@@ -81,11 +100,7 @@ pub fn run(BackupCommand::Verify(options): BackupCommand) -> Result<()> {
         error => error.into(),
     })?;
     base::outln!("{}", text(&report));
-    match &report.problems[..] {
-        [] => Ok(()),
-        [problem] => Err(Damage(problem.to_string()).into()),
-        [first, others @ ..] => Err(Damage(format!("{first}, and {} more problems", others.len())).into()),
-    }
+    Damage::check(&report.problems)
 }
 
 fn text(report: &Report) -> String {

@@ -42,6 +42,9 @@ pub enum Command {
     /// Check backups, without a cluster.
     #[command(subcommand)]
     Backup(crate::backup::BackupCommand),
+    /// Check the audit log, without a cluster.
+    #[command(subcommand)]
+    Audit(crate::audit::AuditCommand),
     /// Change the roles of a primary cluster and its standby.
     #[command(subcommand)]
     Standby(crate::standby::StandbyCommand),

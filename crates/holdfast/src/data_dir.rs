@@ -347,7 +347,15 @@ fn empty_if_released(path: &Path) -> std::io::Result<()> {
 
 /// Checks that a directory without `IDENTITY` contains only files that an interrupted first start may leave.
 fn check_no_foreign_files(path: &Path, guests: &[PathBuf]) -> Result<()> {
-    const OURS: &[&str] = &["LOCK", "IDENTITY.partial", "engine", "DAMAGED", "LOCALITY", "lost+found"];
+    const OURS: &[&str] = &[
+        "LOCK",
+        "IDENTITY.partial",
+        "engine",
+        "DAMAGED",
+        "LOCALITY",
+        "lost+found",
+        audit_chain::SPOOL_FOLDER,
+    ];
     for entry in std::fs::read_dir(path).with_context(|| format!("cannot read {}", path.display()))? {
         let name = entry?.file_name();
         let is_guest = guests.iter().any(|guest| guest.file_name() == Some(&name));

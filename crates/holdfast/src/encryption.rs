@@ -4,12 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
+use base::backoff::Backoff;
 use base::env::Env;
 use base::metrics::{Gauge, Registry};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use security::sealing::Secret;
+use security::secrets::Secrets;
 use storage_rocks::{KeyError, OpenError, RocksEngines, Rotation, StoreKeys};
 use tokio::time::{Instant, sleep};
 
@@ -21,11 +23,16 @@ const LOOK_EVERY: Duration = Duration::from_secs(2);
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// The pause after a step is this many times its duration.
 const REST: u32 = 3;
+/// The pauses of a start that waits for a secret.
+const SECRET_PAUSE: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(10) };
 
 /// The options of encryption at rest.
 pub struct Encryption {
-    /// `None` for a node without encryption.
-    pub keys: Option<StoreKeys>,
+    key: Option<Secret>,
+    old: Option<Secret>,
+    /// The names of the secrets from which [`Encryption::read_secrets`] takes these.
+    key_secret: Option<String>,
+    old_secret: Option<String>,
     /// Why the old key is not there. That is no error once the directory has the new one: a node must still be able to
     /// restart after the old file was deleted.
     old_key_gone: Option<String>,
@@ -40,15 +47,42 @@ impl Encryption {
     pub fn of(options: &StartOptions) -> Result<Encryption> {
         let lifetime = duration("data-key-lifetime", options.data_key_lifetime.as_deref().unwrap_or("7d"))?;
         let data_key_lifetime = (!lifetime.is_zero()).then_some(lifetime);
-        let Some(file) = &options.encryption_key_file else {
-            let needless = match (&options.old_encryption_key_file, &options.data_key_lifetime) {
-                (Some(_), _) => "--old-encryption-key-file",
-                (None, Some(_)) => "--data-key-lifetime",
-                (None, None) => return Ok(Encryption { keys: None, old_key_gone: None, data_key_lifetime }),
-            };
-            return Err(WrongOption(format!("{needless} needs --encryption-key-file")).into());
-        };
-        let key = Secret::read(file).map_err(|why| WrongOption(format!("--encryption-key-file: {why}")))?;
+        let key_secret = options.encryption_key_secret.clone();
+        let old_secret = options.old_encryption_key_secret.clone();
+        for (option, name, file) in [
+            ("--encryption-key", &key_secret, &options.encryption_key_file),
+            ("--old-encryption-key", &old_secret, &options.old_encryption_key_file),
+        ] {
+            let Some(name) = name else { continue };
+            if file.is_some() {
+                return Err(WrongOption(format!(
+                    "{option}-file and {option}-secret cannot be used together"
+                ))
+                .into());
+            }
+            crate::secrets::check_name(&format!("{option}-secret"), name, options.secrets.is_some())?;
+            // SE2
+            if Secrets::default().for_sql().check_name(name).is_ok() {
+                return Err(WrongOption(format!(
+                    "{option}-secret must not be below sql/, which SQL can read"
+                ))
+                .into());
+            }
+        }
+        let others = [
+            ("--old-encryption-key-file", options.old_encryption_key_file.is_some()),
+            ("--old-encryption-key-secret", old_secret.is_some()),
+            ("--data-key-lifetime", options.data_key_lifetime.is_some()),
+        ];
+        if let Some((needless, _)) = others.into_iter().find(|(_, is_given)| *is_given)
+            && options.encryption_key_file.is_none()
+            && key_secret.is_none()
+        {
+            let message = format!("{needless} needs --encryption-key-file or --encryption-key-secret");
+            return Err(WrongOption(message).into());
+        }
+        let key = options.encryption_key_file.as_deref().map(Secret::read).transpose();
+        let key = key.map_err(|why| WrongOption(format!("--encryption-key-file: {why}")))?;
         let (mut old, mut old_key_gone) = (None, None);
         if let Some(file) = &options.old_encryption_key_file {
             match Secret::read(file).map_err(|why| format!("--old-encryption-key-file: {why}")) {
@@ -57,7 +91,33 @@ impl Encryption {
                 Err(why) => return Err(WrongOption(why).into()),
             }
         }
-        Ok(Encryption { keys: Some(StoreKeys { key, old }), old_key_gone, data_key_lifetime })
+        Ok(Encryption { key, old, key_secret, old_secret, old_key_gone, data_key_lifetime })
+    }
+
+    /// Reads the keys that are secrets. It waits for those that the directory needs, and changes no file (SE3).
+    ///
+    /// # Errors
+    /// If a value is no key.
+    pub async fn read_secrets(&mut self, secrets: &Secrets, dir: &DataDir) -> Result<()> {
+        if let Some(name) = &self.key_secret {
+            self.key = await_key(secrets, name, true).await?;
+        }
+        if let Some(name) = &self.old_secret {
+            let checked = storage_rocks::check_keys(&dir.engine(), self.keys().as_ref());
+            let is_needed = matches!(checked, Err(OpenError::Key { why: KeyError::Wrong, .. }));
+            self.old = await_key(secrets, name, is_needed).await?;
+        }
+        Ok(())
+    }
+
+    /// `None` for a node without encryption.
+    pub fn keys(&self) -> Option<StoreKeys> {
+        Some(StoreKeys { key: self.key.clone()?, old: self.old.clone() })
+    }
+
+    /// The key, and then the old one.
+    pub fn all_keys(&self) -> Vec<Secret> {
+        self.key.iter().chain(&self.old).cloned().collect()
     }
 
     /// Checks that the keys fit the directory, and changes nothing.
@@ -65,7 +125,7 @@ impl Encryption {
     /// # Errors
     /// If they do not.
     pub fn check(&self, dir: &DataDir) -> Result<()> {
-        match (storage_rocks::check_keys(&dir.engine(), self.keys.as_ref()), &self.old_key_gone) {
+        match (storage_rocks::check_keys(&dir.engine(), self.keys().as_ref()), &self.old_key_gone) {
             (Err(OpenError::Key { why: KeyError::Wrong, .. }), Some(gone)) => {
                 Err(anyhow!("{gone}, and the data directory does not have the key of --encryption-key-file"))
             }
@@ -92,6 +152,21 @@ impl Encryption {
         // The task meets the same error again, and logs it.
         drop(rotator.look().await);
         rotator.run().boxed()
+    }
+}
+
+/// The key in a secret. One that is not needed is asked for only once.
+async fn await_key(secrets: &Secrets, name: &str, is_needed: bool) -> Result<Option<Secret>> {
+    let mut failures: u32 = 0;
+    loop {
+        match secrets.bytes(name, Duration::ZERO).await {
+            Ok(mut value) => return Ok(Some(Secret::of_value(&mut value, &format!("secret \"{name}\""))?)),
+            Err(_) if !is_needed => return Ok(None),
+            Err(error) => tracing::warn!(%error, "waiting for the store key"),
+        }
+        crate::systemd::notify("STATUS=waiting for the store key");
+        sleep(SECRET_PAUSE.pause(failures)).await;
+        failures = failures.saturating_add(1);
     }
 }
 

@@ -8,10 +8,39 @@ use anyhow::{Context as _, Result};
 use base::NodeId;
 use base::env::Env;
 use bucket_client::BucketStores;
+use clap::Args;
 use external_storage::{Folder, Location, Store, Stores as _};
 use outbound::{Destinations, Proxy};
+use security::secrets::Secrets;
 
 use crate::options::WrongOption;
+
+/// The options with which a command reaches a bucket.
+#[derive(Args)]
+pub struct BucketOptions {
+    /// Where named secrets are: a directory, or exec:PROGRAM [default: none].
+    #[arg(long, env = "HOLDFAST_SECRETS", value_name = "SOURCE")]
+    secrets: Option<String>,
+    /// HTTP proxy for the bucket, such as http://proxy.example.com:3128 [default: none].
+    #[arg(long, env = "HOLDFAST_OUTBOUND_PROXY", value_name = "URL", hide_env_values = true)]
+    outbound_proxy: Option<String>,
+    /// Hosts that are reached without the proxy [default: none].
+    #[arg(
+        long,
+        env = "HOLDFAST_OUTBOUND_PROXY_BYPASS",
+        value_name = "HOST[:PORT],...",
+        value_delimiter = ','
+    )]
+    outbound_proxy_bypass: Option<Vec<String>>,
+}
+
+impl BucketOptions {
+    /// The proxy and the secrets.
+    pub fn read(&self, env: &Env) -> Result<(Option<Proxy>, Secrets)> {
+        let proxy = proxy(self.outbound_proxy.as_deref(), self.outbound_proxy_bypass.as_deref())?;
+        Ok((proxy, crate::secrets::open(env, crate::secrets::source(self.secrets.as_deref())?)))
+    }
+}
 
 /// Opens a bucket, `file://`, a plain path, or `nodelocal://` below `external_io_dir`, whatever its node.
 pub fn open_store(
@@ -19,6 +48,7 @@ pub fn open_store(
     url: &str,
     external_io_dir: Option<&Path>,
     proxy: Option<Proxy>,
+    secrets: Secrets,
 ) -> Result<Arc<dyn Store>> {
     let existing = |path: &Path| {
         // A mistyped URL ends here too, and may have a secret.
@@ -26,16 +56,21 @@ pub fn open_store(
         std::fs::read_dir(path).with_context(|| format!("cannot read directory {shown}"))?;
         anyhow::Ok(Folder::new(env.clone(), path.to_owned()))
     };
-    if let Some(path) = url.strip_prefix("file://").or((!url.contains("://")).then_some(url)) {
-        return Ok(Arc::new(existing(Path::new(path))?));
+    if let Some(path) = local_path(url) {
+        return Ok(Arc::new(existing(path)?));
     }
     match Location::parse(url, NodeId(1)).map_err(|error| WrongOption(error.to_string()))? {
         Location::NodeLocal { path, .. } => {
             let missing = || WrongOption("nodelocal:// needs --external-io-dir DIR".to_owned());
             Ok(Arc::new(existing(external_io_dir.ok_or_else(missing)?)?.within(&path)?))
         }
-        location => Ok(BucketStores::new(env.clone(), proxy).open(&location)?),
+        location => Ok(BucketStores::new(env.clone(), proxy, secrets).open(&location)?),
     }
+}
+
+/// The directory that a URL names, if it is `file://` or a plain path.
+pub fn local_path(url: &str) -> Option<&Path> {
+    url.strip_prefix("file://").or((!url.contains("://")).then_some(url)).map(Path::new)
 }
 
 /// Reads an option that lists hosts.

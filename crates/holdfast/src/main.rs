@@ -2,6 +2,7 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)] // They panic on a closed pipe: see `base::output`.
 
 mod allocator;
+mod audit;
 mod backup;
 mod cert;
 mod cgroup;
@@ -28,6 +29,7 @@ mod otlp;
 mod processors;
 mod repair;
 mod runtime;
+mod secrets;
 mod spare_threads;
 mod sql;
 mod standby;
@@ -73,6 +75,7 @@ fn main() -> ExitCode {
         Command::Node(command) => node::run(command),
         Command::Cert(command) => cert::run(&command),
         Command::Backup(command) => backup::run(command),
+        Command::Audit(command) => audit::run(command),
         Command::Standby(command) => standby::run(command),
         Command::Debug(command) => debug::run(command),
         Command::Completions(options) => completions::run(&options),

@@ -123,6 +123,13 @@ pub struct StartOptions {
     /// File for the audit log, as JSON lines. The SQL setting audit_log says what is recorded [default: the log].
     #[arg(long, env = "HOLDFAST_AUDIT_FILE", value_name = "FILE")]
     pub audit_file: Option<PathBuf>,
+    /// Bucket or directory to which the audit log is uploaded every ten seconds, such as s3://… [default: none].
+    #[arg(long, env = "HOLDFAST_AUDIT_STORE", value_name = "URL", hide_env_values = true)]
+    pub audit_store: Option<String>,
+    /// Where named secrets are: a directory with a file for each, or exec:PROGRAM, which gets a name and prints the value
+    /// [default: none].
+    #[arg(long, env = "HOLDFAST_SECRETS", value_name = "SOURCE")]
+    pub secrets: Option<String>,
     /// File with the key that encrypts the data directory: 32 bytes, raw, in hex or in base64. `openssl rand -hex 32` makes
     /// one. A directory is encrypted from its first start, or never.
     #[arg(long, env = "HOLDFAST_ENCRYPTION_KEY_FILE", value_name = "FILE")]
@@ -131,6 +138,12 @@ pub struct StartOptions {
     /// needed for one start.
     #[arg(long, env = "HOLDFAST_OLD_ENCRYPTION_KEY_FILE", value_name = "FILE")]
     pub old_encryption_key_file: Option<PathBuf>,
+    /// The name of the secret that has the key, in place of --encryption-key-file. The start waits for its value.
+    #[arg(long, env = "HOLDFAST_ENCRYPTION_KEY_SECRET", value_name = "NAME")]
+    pub encryption_key_secret: Option<String>,
+    /// The name of the secret that has the old key, in place of --old-encryption-key-file.
+    #[arg(long, env = "HOLDFAST_OLD_ENCRYPTION_KEY_SECRET", value_name = "NAME")]
+    pub old_encryption_key_secret: Option<String>,
     /// How often an encrypted directory gets a new data key, with which its files are rewritten; 0s means only when the key
     /// changes [default: 7d].
     #[arg(long, env = "HOLDFAST_DATA_KEY_LIFETIME", value_name = "DURATION")]
@@ -311,8 +324,12 @@ impl StartOptions {
             certs_dir: if self.insecure { self.certs_dir } else { self.certs_dir.or(file.certs_dir) },
             hba_file: self.hba_file.or(file.hba_file),
             audit_file: self.audit_file.or(file.audit_file),
+            audit_store: self.audit_store.or(file.audit_store),
+            secrets: self.secrets.or(file.secrets),
             encryption_key_file: self.encryption_key_file.or(file.encryption_key_file),
             old_encryption_key_file: self.old_encryption_key_file.or(file.old_encryption_key_file),
+            encryption_key_secret: self.encryption_key_secret.or(file.encryption_key_secret),
+            old_encryption_key_secret: self.old_encryption_key_secret.or(file.old_encryption_key_secret),
             data_key_lifetime: self.data_key_lifetime.or(file.data_key_lifetime),
             external_io_dir: self.external_io_dir.or(file.external_io_dir),
             allowed_destinations: self.allowed_destinations.or(file.allowed_destinations),

@@ -7,13 +7,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
+use base::NodeId;
 use base::env::Env;
 use base::version::Version;
 use bucket_client::BucketStores;
+use external_storage::Location;
 use futures::FutureExt as _;
 use outbound::{Destinations, Proxy};
 use placement_planner::Locality;
 use security::Security;
+use security::secrets::{Secrets, Source};
 use server::placement::{Limits, RANGE_BYTES_MIN};
 use server::telemetry::Telemetry;
 use server::{ClockConfig, Config, Listening, descriptors};
@@ -76,6 +79,8 @@ struct NodeSettings {
     advertise_addr: Option<String>,
     security: Option<Security>,
     audit_file: Option<PathBuf>,
+    audit_store: Option<String>,
+    secrets: Option<Source>,
     external_io_dir: Option<PathBuf>,
     allowed_destinations: Option<Destinations>,
     outbound_proxy: Option<Proxy>,
@@ -124,6 +129,13 @@ impl NodeSettings {
                 Some(Security::load(dir, options.hba_file.as_deref()).map_err(|error| wrong(&error.0))?)
             }
         };
+        let secrets = crate::secrets::source(options.secrets.as_deref())?;
+        if let Some(source) = &secrets {
+            external_io::check_not_temporary("secrets", crate::secrets::path_of(source), &data_dir)?;
+        }
+        if let Some(url) = &options.audit_store {
+            check_audit_store(url, secrets.is_some(), &data_dir)?;
+        }
         let external_io_dir = options.external_io_dir.as_deref();
         let external_io_dir =
             external_io_dir.map(|dir| external_io::check_dir(dir, &data_dir)).transpose()?;
@@ -189,6 +201,8 @@ impl NodeSettings {
             advertise_addr: options.advertise_addr.clone(),
             security,
             audit_file: options.audit_file.clone(),
+            audit_store: options.audit_store.clone(),
+            secrets,
             encryption: Encryption::of(options)?,
             external_io_dir,
             allowed_destinations,
@@ -240,6 +254,21 @@ fn check_paths(options: &StartOptions, data_dir: &Path) -> Result<()> {
     given.try_for_each(|(option, path)| external_io::check_not_temporary(option, path, data_dir))
 }
 
+fn check_audit_store(url: &str, has_secrets: bool, data_dir: &Path) -> Result<()> {
+    if let Some(path) = external_io::local_path(url) {
+        return external_io::check_not_temporary("audit-store", path, data_dir);
+    }
+    match Location::parse(url, NodeId(1)).map_err(|error| WrongOption(format!("--audit-store: {error}")))? {
+        Location::NodeLocal { .. } => {
+            Err(WrongOption("--audit-store takes the path of a directory, and no nodelocal://".to_owned())
+                .into())
+        }
+        bucket => bucket
+            .secret()
+            .map_or(Ok(()), |name| crate::secrets::check_name("--audit-store", name, has_secrets)),
+    }
+}
+
 fn compatibility(name: Option<&str>) -> Result<server::Compatibility> {
     let Some(name) = name else { return Ok(server::Compatibility::default()) };
     server::Compatibility::named(name)
@@ -260,9 +289,15 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let guests: Vec<PathBuf> = settings.audit_file.clone().into_iter().chain(entry).collect();
     let mut dir = DataDir::open_beside(&settings.data_dir, &guests)?;
     // Before anything is written to the directory.
+    let secrets = crate::secrets::open(&env, settings.secrets.clone());
+    tokio::select! {
+        read = settings.encryption.read_secrets(&secrets, &dir) => read?,
+        _ = terminate.recv() => return Ok(()),
+        _ = interrupt.recv() => return Ok(()),
+    }
     settings.encryption.check(&dir)?;
     let options = storage_rocks::Options {
-        keys: settings.encryption.keys.clone(),
+        keys: settings.encryption.keys(),
         create: !dir.was_used(),
         ..settings.engine.clone()
     };
@@ -275,7 +310,8 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         settings.locality = kubernetes::locality(&api, name, &dir).await?;
     }
     // Before the engines, whose recovery may take long: probes must get an answer meanwhile.
-    let listening = Listening::open(env.clone(), config(&env, &settings, &dir, telemetry).await?).await;
+    let listening =
+        Listening::open(env.clone(), config(&env, &settings, &dir, &secrets, telemetry).await?).await;
     let mut listening = listening.map_err(|e| anyhow!("{e}"))?;
     listening.set_admin_api(admin_api::serve);
     if dir.may_need_full_stop() {
@@ -462,7 +498,23 @@ async fn end_of_quorum_wait(settings: &NodeSettings, api: &Api) {
     drop(tokio::time::timeout(settings.drain_quorum_timeout, all_stop).await);
 }
 
-async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Telemetry) -> Result<Config> {
+async fn config(
+    env: &Env,
+    settings: &NodeSettings,
+    dir: &DataDir,
+    secrets: &Secrets,
+    telemetry: Telemetry,
+) -> Result<Config> {
+    let proxy = &settings.outbound_proxy;
+    let audit_store = match &settings.audit_store {
+        Some(url) => Some(audit_chain::Archive {
+            store: external_io::open_store(env, url, None, proxy.clone(), secrets.clone())
+                .context("--audit-store")?,
+            spool: settings.data_dir.join(audit_chain::SPOOL_FOLDER),
+            keys: settings.encryption.all_keys(),
+        }),
+        None => None,
+    };
     Ok(Config {
         sql_addr: resolve("--sql-addr", &settings.sql_addr).await?,
         rpc_addr: resolve("--rpc-addr", &settings.rpc_addr).await?,
@@ -476,10 +528,12 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         advertise_addr: settings.advertise_addr.clone(),
         security: settings.security.clone(),
         audit_file: settings.audit_file.clone(),
+        audit_store,
+        secrets: secrets.for_sql(),
         external_io_dir: settings.external_io_dir.clone(),
         allowed_destinations: settings.allowed_destinations.clone(),
         outbound_proxy: settings.outbound_proxy.clone(),
-        object_stores: Some(Arc::new(BucketStores::new(env.clone(), settings.outbound_proxy.clone()))),
+        object_stores: Some(Arc::new(BucketStores::new(env.clone(), proxy.clone(), secrets.for_sql()))),
         sinks: Some(Arc::new(sink_clients::SinkClients::new(env.clone()))),
         telemetry,
         join: settings.join.clone(),
@@ -505,7 +559,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         slice_keys: crate::thresholds::SLICE_KEYS.get(),
         backup_limits: server::BackupLimits::default(),
         temp_dir: dir.temporary(),
-        encrypts_temp_files: settings.encryption.keys.is_some(),
+        encrypts_temp_files: settings.encryption.keys().is_some(),
         history: history_config(settings, dir),
         gc_ttl: settings.gc_ttl,
         gc_interval: (settings.gc_ttl / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600)),
@@ -521,8 +575,8 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
 }
 
 fn history_config(settings: &NodeSettings, dir: &DataDir) -> Option<server::HistoryConfig> {
-    let keys = settings.encryption.keys.iter().flat_map(|keys| std::iter::once(&keys.key).chain(&keys.old));
-    let (bytes_max, keys) = (settings.history_bytes, keys.cloned().collect());
+    let bytes_max = settings.history_bytes;
+    let keys = settings.encryption.all_keys();
     (bytes_max > 0).then_some(server::HistoryConfig { folder: dir.history(), bytes_max, keys })
 }
 

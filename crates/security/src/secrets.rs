@@ -162,7 +162,9 @@ mod tests {
     #[test]
     fn se2_a_name_stays_in_its_directory() {
         let secrets = Secrets::default();
-        for name in ["", "/a", "a/", "a//b", "sql/../key", "sql/.a", "-a", "a b", "a\nb", "é", &"a".repeat(256)] {
+        for name in
+            ["", "/a", "a/", "a//b", "sql/../key", "sql/.a", "-a", "a b", "a\nb", "é", &"a".repeat(256)]
+        {
             assert!(matches!(secrets.check_name(name), Err(Error::Name(_))), "{name}");
         }
         assert_eq!(secrets.check_name("node/store.key"), Ok(()));

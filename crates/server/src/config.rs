@@ -31,6 +31,10 @@ pub struct Config {
     pub security: Option<Security>,
     /// The file for the audit log; `None` means the log of the node.
     pub audit_file: Option<PathBuf>,
+    /// Where the audit log is uploaded to.
+    pub audit_store: Option<audit_chain::Archive>,
+    /// The secrets that SQL may name.
+    pub secrets: security::secrets::Secrets,
     /// The directory of `nodelocal://` URLs. Without it this node has none.
     pub external_io_dir: Option<PathBuf>,
     /// Where subscriptions and changefeeds may connect. Without a list: nowhere, unless the node is insecure.

@@ -525,6 +525,8 @@ pub fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &We
         http_hosts: Vec::new(),
         security: None,
         audit_file: None,
+        audit_store: None,
+        secrets: Default::default(),
         external_io_dir: None,
         allowed_destinations: None,
         outbound_proxy: None,

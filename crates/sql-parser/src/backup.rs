@@ -11,7 +11,8 @@ use crate::clause::{Argument, IfExists, JobCommand, TableTarget, Targets};
 
 const DETACHED: KnownOption = ("detached", None);
 pub(super) const PASSPHRASE: KnownOption = ("encryption_passphrase", Some(Argument::Passphrase));
-pub(super) const PASSPHRASE_SECRET: KnownOption = ("encryption_passphrase_secret", Some(Argument::PassphraseSecret));
+pub(super) const PASSPHRASE_SECRET: KnownOption =
+    ("encryption_passphrase_secret", Some(Argument::PassphraseSecret));
 const REVISION_HISTORY: KnownOption = ("revision_history", None);
 const STANDBY: KnownOption = ("standby", None);
 
@@ -107,7 +108,8 @@ impl Parser<'_> {
         self.expect(K::INTO)?;
         operands.push(self.operand(Argument::Url)?);
         // Nobody waits for a scheduled backup, so `detached` says nothing new.
-        let on = self.with_options(&[REVISION_HISTORY, PASSPHRASE, PASSPHRASE_SECRET, DETACHED, STANDBY], operands)?;
+        let on = self
+            .with_options(&[REVISION_HISTORY, PASSPHRASE, PASSPHRASE_SECRET, DETACHED, STANDBY], operands)?;
         let (revision_history, standby) = (on.contains(&REVISION_HISTORY.0), on.contains(&STANDBY.0));
         self.expect_word("recurring")?;
         operands.push(self.operand(Argument::Recurring)?);

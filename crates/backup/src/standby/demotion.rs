@@ -17,8 +17,8 @@ use super::notes::{Fence, Fences};
 use super::promotion::warning;
 use super::record::{Demoted, Promotion, Standby};
 use super::{next_microsecond, refused};
-use crate::stored_key::StoredKey;
 use crate::schedule::{LAG, State};
+use crate::stored_key::StoredKey;
 use crate::{BACKUP, MERGE, STANDBY, Service};
 
 /// The owner of the protection that keeps the lost commits of a replaced primary.

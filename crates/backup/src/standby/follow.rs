@@ -20,8 +20,8 @@ use super::record::{Demoted, Following, Standby};
 use super::refused;
 use crate::destination::Destination;
 use crate::error::{OrJobError as _, failed};
-use crate::stored_key::StoredKey;
 use crate::planted::{self, Bug};
+use crate::stored_key::StoredKey;
 use crate::{STANDBY, Service};
 
 /// How long the statement waits for the note of a primary that has just begun, and how often it looks.
@@ -129,7 +129,13 @@ impl Service {
     }
 
     /// At a standby: changes the place, the stored key and the delay, withdraws a promotion that waits, and starts a stopped job.
-    async fn follow_anew(&self, caller: Caller, destination: Destination, key: StoredKey, delay: Duration) -> Result<()> {
+    async fn follow_anew(
+        &self,
+        caller: Caller,
+        destination: Destination,
+        key: StoredKey,
+        delay: Duration,
+    ) -> Result<()> {
         let jobs = &self.node().durable_jobs;
         let context = (self, caller, destination, key, delay);
         let changing = jobs.transact(&context, |txn, (service, caller, destination, key, delay)| {
@@ -143,8 +149,15 @@ impl Service {
                     return Err(txn::Error::User(error.into_sql()));
                 }
                 let job = service.restart_follower(txn, Some(old.job), caller).await?;
-                Following { destination: destination.clone(), key: key.clone(), delay: *delay, job, goal: None, ..*old }
-                    .write(txn)
+                Following {
+                    destination: destination.clone(),
+                    key: key.clone(),
+                    delay: *delay,
+                    job,
+                    goal: None,
+                    ..*old
+                }
+                .write(txn)
             })
         });
         let changed = changing.await;

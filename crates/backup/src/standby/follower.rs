@@ -104,8 +104,7 @@ impl Follower<'_> {
             return Ok(());
         }
         let is_failover = matches!(reach, Some(Reach::Latest | Reach::Until(_)));
-        let collection =
-            self.service.open_with_key(&self.following.destination, &self.following.key).await?;
+        let collection = self.service.open_with_key(&self.following.destination, &self.following.key).await?;
         let mut finder = LayerFinder::new(is_failover);
         loop {
             if self.load.is_none() {

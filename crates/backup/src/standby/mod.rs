@@ -35,8 +35,8 @@ pub use self::gauges::Gauges;
 pub use self::record::Standby;
 use self::record::{Check, Promotion};
 use crate::destination::Destination;
-use crate::stored_key::StoredKey;
 use crate::error::failed;
+use crate::stored_key::StoredKey;
 use crate::{Service, whole_microseconds};
 
 impl Service {

@@ -100,7 +100,10 @@ impl Fences {
 
     /// Lets the standbys check the moment of a demotion, with [`was_demoted_at`].
     pub async fn note_demotion(&self, at: Timestamp) -> Result<()> {
-        self.collection.put_note(&demotion_name(self.owner, at), &[], self.collection.keys.given()).await.or_job_error()
+        self.collection
+            .put_note(&demotion_name(self.owner, at), &[], self.collection.keys.given())
+            .await
+            .or_job_error()
     }
 
     /// Tries to create a fence. Returns the one that counts: `own`, that of another standby, or the one that has undone
@@ -111,7 +114,8 @@ impl Fences {
             let found = match Fence::read(&self.collection, &name).await? {
                 Some(found) => found,
                 None => {
-                    let created = self.collection.create_note(&name, &encode(&own), self.collection.keys.given()).await;
+                    let created =
+                        self.collection.create_note(&name, &encode(&own), self.collection.keys.given()).await;
                     decode(&created.or_job_error()?.body)?
                 }
             };

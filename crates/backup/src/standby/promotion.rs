@@ -24,10 +24,10 @@ use super::record::{Following, Goal, Promotion, Standby};
 use super::span_sets::difference;
 use super::{next_microsecond, refused};
 use crate::backing_up::Target;
-use crate::stored_key::StoredKey;
 use crate::destination::Destination;
 use crate::planted::{self, Bug};
 use crate::schedule::State;
+use crate::stored_key::StoredKey;
 use crate::{BACKUP, Service};
 
 /// How often the statement looks whether the job is done.
@@ -271,8 +271,7 @@ impl OwedFence {
     /// The inner error says that another cluster has won.
     async fn claim(&self, service: &Service, demoted_at: Option<Timestamp>) -> Result<Result<()>> {
         let collection = service.open_with_key(&self.destination, &self.key).await?;
-        let found =
-            Fences::new(collection, self.owner).claim(self.fence, demoted_at).await?;
+        let found = Fences::new(collection, self.owner).claim(self.fence, demoted_at).await?;
         Ok(match found.successor {
             _ if found == self.fence => Ok(()),
             Some(_) => {

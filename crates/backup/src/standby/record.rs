@@ -206,7 +206,11 @@ mod tests {
         let layer = LayerName { chain: "c".into(), end: at(3), start: Some(at(2)), tag: 4 };
         let records = [
             encode(&Standby::Following(Box::new(following))),
-            encode(&Standby::Demoted(Demoted { at: Some(at(9)), fence: Some(fence), key: StoredKey::Unencrypted })),
+            encode(&Standby::Demoted(Demoted {
+                at: Some(at(9)),
+                fence: Some(fence),
+                key: StoredKey::Unencrypted,
+            })),
             encode(&Promotion { source_cluster: 1, position: at(2), schedule: Some((3, origin)) }),
             encode(&Load { layers: vec![layer], spans: vec![Span::new(Key::new("a"), Key::new("b"))] }),
             encode(&Primary { cluster: 1, schedule, origin: None }),

@@ -31,6 +31,7 @@ pub mod replay_metrics;
 mod rmw_prediction;
 mod role_limits;
 pub mod running_ids;
+mod secrets;
 pub mod sequence;
 mod services;
 mod signal;

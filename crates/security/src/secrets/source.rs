@@ -87,7 +87,11 @@ impl Running {
     async fn output(mut self) -> Result<Vec<u8>, String> {
         let mut value = Vec::new();
         if let Some(stdout) = self.child.stdout.take() {
-            stdout.take(VALUE_BYTES_MAX + 1).read_to_end(&mut value).await.map_err(|error| error.to_string())?;
+            stdout
+                .take(VALUE_BYTES_MAX + 1)
+                .read_to_end(&mut value)
+                .await
+                .map_err(|error| error.to_string())?;
         }
         if value.len() as u64 > VALUE_BYTES_MAX {
             return Ok(value);

@@ -686,6 +686,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             self.spawn("audit-file", writing);
             sender
         });
+        let audit_chain = self.start_audit_chain(identity, *process);
         let config = &self.config;
         let memory = Account::root("node", config.memory_bytes);
         if let Some(process_bytes) = config.process_bytes {
@@ -742,6 +743,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 secure: config.security.is_some(),
                 allowed_destinations: config.allowed_destinations.clone(),
                 outbound_proxy: config.outbound_proxy.clone(),
+                secrets: config.secrets.clone(),
+                audit_chain: Some(audit_chain),
                 audit_file,
                 compatibility: config.compatibility,
                 slow_after: config.telemetry.slow_after,
@@ -832,6 +835,20 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         });
         drop(tokio::time::timeout(CATCH_UP_WAIT_MAX, lag.wait_for(Option::is_none)).await);
         lag
+    }
+
+    /// Begins the chain of this run's audit records, and its upload.
+    fn start_audit_chain(&mut self, identity: &Identity, run: ProcessId) -> Arc<audit_chain::Chain> {
+        let archive = self.config.audit_store.clone();
+        let chain = Arc::new(audit_chain::Chain::new(identity.node, run.0, archive.is_some()));
+        if let Some(archive) = archive {
+            let env = self.env.child();
+            let uploader =
+                audit_chain::Uploader::new(env, identity.cluster, chain.clone(), archive, &self.metrics);
+            let uploading = uploader.run(self.stop());
+            self.spawn("audit-store", uploading);
+        }
+        chain
     }
 
     /// Lets this node run backups and other jobs, and gives its sessions their services.

@@ -71,6 +71,8 @@ pub async fn start(
     let mut config = Config {
         security: None,
         audit_file: None,
+        audit_store: None,
+        secrets: Default::default(),
         external_io_dir: None,
         allowed_destinations: None,
         outbound_proxy: None,

@@ -235,7 +235,8 @@ impl JobRequest {
             C::ShowSchedule => self.show_schedule().await?,
             C::ShowBackups => rows(&node.backups()?.full_backups(self.url()?).await?, job_rows::full_backup),
             C::ShowBackup => {
-                let objects = node.backups()?.objects(self.collection().await?, self.path(), self.as_of).await?;
+                let objects =
+                    node.backups()?.objects(self.collection().await?, self.path(), self.as_of).await?;
                 rows(&objects, job_rows::object)
             }
             C::ShowHistory { table } => {
@@ -447,7 +448,9 @@ impl JobRequest {
         let passphrase_secret = self.text(Argument::PassphraseSecret);
         let passphrase = match (self.text(Argument::Passphrase), &passphrase_secret) {
             (Some(_), Some(_)) => {
-                return Err(invalid("encryption_passphrase and encryption_passphrase_secret exclude each other"));
+                return Err(invalid(
+                    "encryption_passphrase and encryption_passphrase_secret exclude each other",
+                ));
             }
             (None, Some(name)) => Some(self.session.node.secret(name, Duration::ZERO).await?),
             (passphrase, None) => passphrase,
