@@ -289,3 +289,30 @@ def test_an_application_goes_on_after_a_switchover_and_the_way_back(pair, tmp_pa
             assert sorted(found for (found,) in session.execute(application.ids)) == application.written()
         if switches:
             sites.switch()
+
+
+@pytest.mark.long
+def test_cr5_scheduled_sql_runs_only_at_the_primary_and_waits_after_a_failover(sites):
+    def ticks(site):
+        return len(site.sql("SELECT FROM ticks"))
+
+    def runs(site):
+        return site.nodes[0].metrics()['holdfast_cron_runs_total{status="succeeded"}']
+
+    sites.primary.sql("""CREATE EXTENSION pg_cron; CREATE TABLE ticks (at timestamptz DEFAULT now());
+                         SELECT cron.schedule('1 seconds', 'INSERT INTO ticks DEFAULT VALUES')""")
+    sites.await_present()
+    eventually(lambda: ticks(sites.standby) >= 3)
+    assert runs(sites.standby) == 0
+    sites.switch()
+    eventually(lambda: runs(sites.primary) >= 3)
+    assert sites.primary.sql("SELECT FROM ticks GROUP BY date_trunc('second', at) HAVING count(*) > 1") == []
+
+    sites.await_present()
+    sites.primary.nodes[0].kill()
+    sites.fail_over()
+    [(schedule, status)] = sites.primary.sql("SELECT id, schedule_status FROM holdfast_schedules WHERE label LIKE 'pg_cron: %'")
+    assert status == "PAUSED"
+    before = ticks(sites.primary)
+    sites.primary.sql(f"RESUME SCHEDULE {schedule}")
+    eventually(lambda: ticks(sites.primary) > before)

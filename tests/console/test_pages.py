@@ -157,3 +157,14 @@ def test_upgrades_snapshots_and_decommissioning_are_jobs(cluster, start):
         finally:
             for node in (first, *others):
                 node.process.kill()
+
+
+def test_the_runs_of_scheduled_sql_are_on_the_page_of_jobs(fresh_node, visit):
+    with connect(fresh_node) as session:
+        session.execute("CREATE EXTENSION pg_cron")
+        session.execute("SELECT cron.schedule(%s, '1 seconds', 'SELECT 1 / 0')", [HOSTILE])
+        eventually(lambda: session.execute("SELECT FROM cron.job_run_details WHERE status = 'failed'").fetchall())
+    run = row(visit(fresh_node, "/jobs"), "division by zero").first
+    expect(cell(run, "Scheduled SQL")).to_contain_text(HOSTILE)
+    expect(cell(run, "State")).to_have_text("failed")
+    expect(cell(run, "Command")).to_contain_text("SELECT 1 / 0")
