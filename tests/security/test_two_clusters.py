@@ -76,6 +76,7 @@ BEFORE = f"""
     INSERT INTO embedded SELECT id, ARRAY[amount, id % $kinds] FROM closed;
     CREATE INDEX nearest ON embedded USING hnsw (embedding vector_l2_ops);
     CREATE EXTENSION tablefunc;
+    CREATE EXTENSION pg_cron; GRANT USAGE ON SCHEMA cron TO reader;
     CREATE STATISTICS pairs ON word, amount FROM closed;
     CREATE MATERIALIZED VIEW summary AS SELECT * FROM closed;
     CREATE VIEW own_rows WITH (security_barrier) AS SELECT * FROM tenants WHERE id = 0 OR word = 'mine';
@@ -101,6 +102,8 @@ WORK = [
     "BACKUP TABLE closed INTO 'external://vault' WITH encryption_passphrase = '$secret'",
     "ALTER CLUSTER PROMOTE INTO 'nodelocal://1/$secret'",
     "CREATE SCHEDULE FOR BACKUP INTO 'external://vault/standby' WITH standby, encryption_passphrase = '$secret' RECURRING '@hourly'",
+    "SELECT cron.schedule_in_database('$secret', '0 0 30 2 *', 'TABLE $secret', 'holdfast', 'other')",
+    "INSERT INTO cron.job_run_details VALUES (1, 1, $number, 'holdfast', 'other', '$secret', 'failed', '$secret', now(), now())",
     "CREATE PUBLICATION everything FOR ALL TABLES",
     "CREATE DATABASE copied TEMPLATE elsewhere",
 ]
@@ -179,7 +182,7 @@ class Reader:
 
     def ask_about_tables(self):
         relations = self.rows("""SELECT format('%I.%I', nspname, relname), c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-                                 WHERE nspname IN ('public', 'private') AND relkind NOT IN ('i', 'c') ORDER BY 1""")
+                                 WHERE nspname IN ('public', 'private', 'cron') AND relkind NOT IN ('i', 'c') ORDER BY 1""")
         for relation, oid in relations:
             columns = self.rows(f"SELECT attname, atttypid::regtype::text FROM pg_attribute WHERE attrelid = {oid} AND attnum > 1 ORDER BY attnum")
             for (column, kind), form in itertools.product(columns, OF_COLUMN):
@@ -220,6 +223,8 @@ class Reader:
             for turn in range(1 if is_immutable else max(map(len, choices), default=1)):
                 arguments = ", ".join(values[turn % len(values)] for values in choices)
                 self.ask(f'SELECT pg_catalog."{name}"({arguments})', name)
+        for call in "unschedule(1)", "unschedule('gout')", "alter_job(1, active => false)", "has_own_name()", "follow_names()":
+            self.ask(f"SELECT cron.{call}", "cron")
         # These run queries that are given as text.
         for table in ("closed", "some_columns", "tenants", "invoked", "private.granted"):
             self.ask(f"SELECT * FROM crosstab3('SELECT word, word, amount::text FROM {table} ORDER BY id')", "crosstab3")

@@ -27,6 +27,7 @@ from .migrations import Migrations
 from .quantities import TRANSACTION_BYTES
 from .records import Records
 from .samples import Jobs, sample_node
+from .scheduled import Ticks
 from .subscriber import Subscriber
 from .tasks import NotYet, Task, Tasks
 
@@ -48,6 +49,7 @@ class Activities:
         database = Database(cluster.nodes, "holdfast")
         tpcc.init(plan.binary, cluster[0].url(), plan.warehouses)
         groups.split(database)
+        self.ticks = Ticks(database)
         limited, self.records = LimitedRole(database, journal), Records(cluster, journal)
         for statement in fates.TABLES:
             database.run(statement)
@@ -84,6 +86,7 @@ class Activities:
             Task("histories", self.histories.next_round, pause=130),
             Task("transfers", Teller(bank, 1).transact, pause=1, within=60),
             Task("row TTL", self.tokens.step, pause=7, within=60),
+            Task("scheduled SQL", self.ticks.step, pause=11, within=60),
             # A migration is too short to meet a fault by chance, so it begins just before one.
             Task("migrations", self.alone(migrations.step), pause=plan.every, within=300 + reading, phase=plan.every / 2),
             # The pause after a failed join grows to five minutes. At a low rate nothing joins, and the run then lacks that evidence.
@@ -117,7 +120,8 @@ class Activities:
         # First, because a check that is under way takes many times longer beside the load.
         self.terminals.close()
         self.tasks.finish()
-        for task in [Task("histories", self.histories.finish, 0), Task("row TTL", self.tokens.pause, 0), *self.checks, self.last_check]:
+        for task in [Task("histories", self.histories.finish, 0), Task("row TTL", self.tokens.pause, 0), Task("scheduled SQL", self.ticks.pause, 0),
+                     *self.checks, self.last_check]:
             self.tasks.once(task)
 
     def alone(self, step: Callable[[], object]) -> Callable[[], None]:

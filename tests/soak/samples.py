@@ -89,6 +89,9 @@ def of_jobs(jobs: Iterable[dict[str, Any]], now: float, seconds_max: float, had_
         kind, status, age = job["job_type"], job["status"], now - job["created"].timestamp()
         if kind == "CHANGEFEED":
             is_fine = status == "running"
+        # A launcher does not end while a job is scheduled in seconds.
+        elif kind == "SCHEDULED SQL":
+            is_fine = status in ("running", "succeeded")
         # A full disk pauses a migration, and its session then ends it.
         elif status in ("running", "reverting") or (had_full_disk and (kind, status) == ("SCHEMA CHANGE", "paused")):
             is_fine = age <= seconds_max

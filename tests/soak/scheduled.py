@@ -18,7 +18,7 @@ class Ticks:
         database.run(f"SET CLUSTER SETTING cron.max_run_details = {RUNS_KEPT}")
         self.database = Database(database.servers, "scheduled")
         self.database.run(SETUP)
-        self.newest = None
+        self.newest: object = None
 
     def step(self) -> None:
         """Counts as progress only if the job has added a row since the last step."""

@@ -209,6 +209,7 @@ def test_a_task_goes_on_after_errors(journal, tmp_path):
 @pytest.mark.parametrize("kind, status, age, is_found", [
     ("BACKUP", "running", 10, False), ("BACKUP", "succeeded", 900, False), ("CHANGEFEED", "running", 900, False), ("SCHEMA CHANGE", "canceled", 10, False),
     ("SCHEMA CHANGE", "failed", 10, True), ("SCHEMA CHANGE", "paused", 10, True), ("BACKUP", "paused", 10, True),
+    ("SCHEDULED SQL", "running", 900, False), ("SCHEDULED SQL", "failed", 10, True),
     ("BACKUP", "running", 900, True), ("ROW LEVEL TTL", "failed", 10, True), ("CHANGEFEED", "paused", 10, True), ("SCHEMA CHANGE", "reverting", 900, True),
 ])
 def test_jobs(kind, status, age, is_found):

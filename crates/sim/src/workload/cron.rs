@@ -12,7 +12,7 @@ use super::{Workload, number};
 use crate::session::{Failure, Rows, Session};
 
 const JOBS: u64 = 3;
-const LAUNCHERS: &str = "SELECT job_id FROM holdfast_jobs WHERE kind = 'SCHEDULED SQL' AND ended IS NULL";
+const LAUNCHERS: &str = "SELECT job_id FROM holdfast_jobs WHERE kind = 'scheduled sql' AND ended IS NULL";
 const WRONG_TICKS: &str = "SELECT runid, job, count(*), min(status) FROM cron_ticks GROUP BY 1, 2 \
                            HAVING count(*) > 1 OR min(status) <> 'running' OR job = 'rolled back' ORDER BY 1";
 
