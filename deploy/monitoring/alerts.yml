@@ -421,6 +421,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has refused more than 100 logins in 10 minutes."
           runbook_url: docs/operate/runbooks/refused-logins.md
+      - alert: HoldfastAuditStoreBehind
+        expr: holdfast_audit_store_lag_seconds > 300
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has not uploaded its audit log for five minutes."
+          runbook_url: docs/operate/runbooks/audit-store.md
+      - alert: HoldfastAuditRecordsDropped
+        expr: increase(holdfast_audit_store_dropped_records_total[10m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has had no room for audit records. The store will lack them."
+          runbook_url: docs/operate/runbooks/audit-store.md
       - alert: HoldfastAuditFileFails
         expr: increase(holdfast_audit_file_failures_total[10m]) > 0
         labels:

@@ -6,7 +6,6 @@ Each URL has keys and an endpoint on 127.0.0.1, so no client asks a cloud or a m
 import base64
 import contextlib
 import email.utils
-import hashlib
 import hmac
 import http.client
 import json
@@ -20,14 +19,12 @@ from applications.install import Npm, install
 from backup import minio
 from backup.client import one, refused, run
 from backup.mock_s3 import BUCKET
-from backup.seaweed import ADMIN_ID, ADMIN_SECRET, s3_url, signed_request
+from backup.seaweed import ADMIN_SECRET
 from backup.test_stores import TABLE, round_trip
 from harness import eventually, holdfast
 
 AZURE_KEY = base64.b64encode(b"the key of the test's account").decode()
 FOR_STANDBY = "CREATE SCHEDULE s FOR BACKUP INTO '{}' WITH standby, encryption_passphrase = 'open sesame' RECURRING '@every 1s'"
-RETENTION = b"""<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>
-    <Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>"""
 
 
 @contextlib.contextmanager
@@ -53,14 +50,9 @@ def server(command, directory, variables, create_bucket):
 
 
 @pytest.fixture
-def locked_bucket(tmp_path):
-    def create(addr):
-        signed_request(addr, "PUT", "/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
-        digest = base64.b64encode(hashlib.md5(RETENTION).digest()).decode()
-        signed_request(addr, "PUT", "/locked", RETENTION, {"object-lock": ""}, {"content-md5": digest})
-
-    with server([minio.program(), "server", "--quiet", "--address=127.0.0.1:{port}", "minio"], tmp_path, minio.VARIABLES, create) as addr:
-        yield s3_url("locked", "backups", f"http://{addr}", AWS_ACCESS_KEY_ID=ADMIN_ID, AWS_SECRET_ACCESS_KEY=ADMIN_SECRET)
+def locked_bucket():
+    with minio.server(locked=True) as running:
+        yield running.url("backups")
 
 
 @pytest.fixture

@@ -184,6 +184,16 @@ def test_cert_manager_makes_the_secrets_that_the_pod_mounts(chart):
 
 
 @pytest.mark.long
+def test_the_pod_mounts_named_secrets(chart):
+    assert "--secrets=/secrets" not in pod(chart())["containers"][0]["args"]
+    for given in [{"sql": "a"}, {"node": "b"}, {"sql": "a", "node": "b"}]:
+        spec = pod(chart("tls.enabled=false", *(f"secrets.{folder}={name}" for folder, name in given.items())))
+        container, volumes = spec["containers"][0], {volume["name"]: volume["secret"]["secretName"] for volume in spec["volumes"]}
+        mounted = {mount["mountPath"]: volumes[mount["name"]] for mount in container["volumeMounts"] if mount["name"] != "data"}
+        assert "--secrets=/secrets" in container["args"] and mounted == {f"/secrets/{folder}": name for folder, name in given.items()}
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("secure", [True, False])
 def test_a_node_changes_its_key_with_the_secrets_that_the_pod_mounts(chart, start, tmp_path, secure):
     secrets = {name: {"key": os.urandom(32).hex()} for name in ("first", "second")}

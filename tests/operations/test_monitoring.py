@@ -27,7 +27,9 @@ def page(tmp_path_factory):
     """/metrics of a new node that has all features with metrics. Nothing has happened yet: a series that appears only with
     its first event would hide that event from `increase`."""
     directory = tmp_path_factory.mktemp("monitoring")
-    flags = ["--audit-file", str(directory / "audit"), "--process-bytes", str(GIB), "--locality", "region=eu"]
+    (directory / "store").mkdir()
+    flags = ["--audit-file", str(directory / "audit"), "--audit-store", str(directory / "store"),
+             "--process-bytes", str(GIB), "--locality", "region=eu"]
     with harness.cluster(secure=True, flags=flags, folder=directory) as [node]:
         psql(node.url(), "-c", "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
         # Some background tasks register their metrics when they begin.
@@ -202,6 +204,8 @@ CASES = [
     ("CertificateExpires", 'holdfast_certificate_expiry_timestamp_seconds{certificate="node"}', f"{4 * DAY}x30", f"{2 * DAY}x30", {}),
     ("SecurityFilesUnusable", 'holdfast_security_files_unusable{files="rules"}', "0x28 1 1", "1x30", {}),
     ("LoginsRefused", 'holdfast_sql_logins_total{outcome="refused"}', "0+5x30", "0+20x30", {}),
+    ("AuditStoreBehind", "holdfast_audit_store_lag_seconds", "10x30", "10+60x30", {}),
+    ("AuditRecordsDropped", "holdfast_audit_store_dropped_records_total", "0x30", "0x25 1x4", {}),
     ("AuditFileFails", "holdfast_audit_file_failures_total", "0x30", "0x25 1x4", {}),
 ]
 FAST, SLOWLY = "HoldfastErrorBudgetBurnsFast", "HoldfastErrorBudgetBurnsSlowly"

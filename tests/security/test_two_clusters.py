@@ -104,6 +104,8 @@ WORK = [
     "CREATE SCHEDULE FOR BACKUP INTO 'external://vault/standby' WITH standby, encryption_passphrase = '$secret' RECURRING '@hourly'",
     "SELECT cron.schedule_in_database('$secret', '0 0 30 2 *', 'TABLE $secret', 'holdfast', 'other')",
     "INSERT INTO cron.job_run_details VALUES (1, 1, $number, 'holdfast', 'other', '$secret', 'failed', '$secret', now(), now())",
+    "BACKUP TABLE closed INTO 'external://vault/named' WITH encryption_passphrase_secret = 'sql/$secret'",
+    "CREATE EXTERNAL CONNECTION named AS 's3://bucket/path?AUTH=secret:sql/$secret'",
     "CREATE PUBLICATION everything FOR ALL TABLES",
     "CREATE DATABASE copied TEMPLATE elsewhere",
 ]
@@ -291,7 +293,9 @@ def reader_of(secrets, folder):
         return string.Template(text).substitute(secrets)
 
     flags = ["--external-io-dir", str(folder / "external")]
-    folder.mkdir(exist_ok=True)
+    (folder / "secrets/sql").mkdir(parents=True)
+    (folder / "secrets/sql" / secrets["secret"]).write_text(secrets["secret"])
+    flags += ["--secrets", str(folder / "secrets")]
     signer = Signer(folder)
     flags += rules_with_tokens(folder, signer)
     with harness.cluster(secure=True, folder=folder, flags=flags) as [node], node.connect() as root:

@@ -1,4 +1,4 @@
-//! The chain of audit records, its upload, and its verification. docs/internals/invariants.md has AU1 to AU3.
+//! The chain of audit records, its upload, and its verification. docs/internals/secrets-and-audit.md has AU1 to AU3.
 //!
 //! ```text
 //!   sessions ── Chain::append ──► the audit file or the log

@@ -17,6 +17,7 @@ macro_rules! runbooks {
 const RUNBOOKS: &[(&str, &str)] = runbooks![
     "README",
     "audit-file",
+    "audit-store",
     "backup",
     "certificates",
     "conflicts",

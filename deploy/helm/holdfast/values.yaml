@@ -44,6 +44,13 @@ encryption:
   # To change the key, put the name of a new Secret above, and that of the present one here.
   oldSecretName: ""
 
+# Secrets by name. The entry KEY of these Secrets is the secret sql/KEY or node/KEY. Changed entries apply without a restart.
+secrets:
+  # For statements: passphrases, the keys of buckets, the passwords of subscriptions. A superuser can read them.
+  sql: ""
+  # For flags in extraArgs, such as --audit-store.
+  node: ""
+
 # A schedule that backs up the whole cluster. Leave it off in a new cluster until you have restored into that.
 backup:
   # A Secret with the entries `url` and `passphrase`. Empty: the chart makes no schedule.

@@ -2,6 +2,7 @@
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
 {{- $encryption := .Values.encryption | default dict -}}
 {{- $logins := (.Values.logins).configMapName -}}
+{{- $secrets := .Values.secrets | default dict -}}
 {{- $externalIo := .Values.externalIo | default dict -}}
 {{- $domain := (.Values.multiCluster).domain | default "holdfast-nodes" -}}
 {{- $domains := (.Values.multiCluster).domains | default (list $domain) -}}
@@ -116,6 +117,9 @@ spec:
         {{- if $logins }}
         - --hba-file=/logins/pg_hba.conf
         {{- end }}
+        {{- if or $secrets.sql $secrets.node }}
+        - --secrets=/secrets
+        {{- end }}
         {{- with $externalIo.dir }}
         - {{ printf "--external-io-dir=%s" . | quote }}
         {{- end }}
@@ -202,6 +206,13 @@ spec:
         - name: external-io
           mountPath: {{ quote $externalIo.dir }}
         {{- end }}
+        {{- range $folder, $name := $secrets }}
+        {{- if $name }}
+        - name: secrets-{{ $folder }}
+          mountPath: /secrets/{{ $folder }}
+          readOnly: true
+        {{- end }}
+        {{- end }}
         {{- if $encryption.secretName }}
         - name: encryption
           mountPath: /encryption
@@ -220,7 +231,7 @@ spec:
         {{- with .Values.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- if or .Values.tls.enabled $encryption.secretName $externalIo.claimName .Values.extraVolumes }}
+      {{- if or .Values.tls.enabled $encryption.secretName $secrets.sql $secrets.node $externalIo.claimName .Values.extraVolumes }}
       volumes:
       {{- end }}
       {{- if .Values.tls.enabled }}
@@ -249,6 +260,14 @@ spec:
       - name: logins
         configMap:
           name: {{ quote . }}
+      {{- end }}
+      {{- range $folder, $name := $secrets }}
+      {{- if $name }}
+      - name: secrets-{{ $folder }}
+        secret:
+          secretName: {{ quote $name }}
+          defaultMode: 288    # 0440
+      {{- end }}
       {{- end }}
       {{- with $externalIo.claimName }}
       - name: external-io
