@@ -1,6 +1,7 @@
 """Nothing holds up the increments of a schedule, and one for a standby keeps its paths short."""
 
 import bisect
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -200,3 +201,12 @@ def test_mistakes_in_a_schedule_for_a_standby_are_refused(single):
     refused(node, "42710", "already has", STANDBY.replace("SCHEDULE s", "SCHEDULE other"))
     refused(node, "55000", "keeps", STANDBY.replace("standby, ", ""))
     refused(node, "55000", "keeps", STANDBY.replace("sesame", "barley"))
+
+
+def test_only_one_of_two_concurrent_schedules_is_for_a_standby(single):
+    # Both passed the check before they derived their keys, and both were created.
+    node = single()
+    with ThreadPoolExecutor() as pool:
+        creations = [pool.submit(run, node, STANDBY.replace("SCHEDULE s", f"SCHEDULE {name}")) for name in "ab"]
+    assert [it.exception().sqlstate for it in creations if it.exception()] == ["42710"]
+    assert len(run(node, "SHOW SCHEDULES")) == 1

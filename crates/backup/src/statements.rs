@@ -294,7 +294,6 @@ impl Service {
     /// Checks what the option `standby` needs.
     async fn check_standby_schedule(
         &self,
-        name: Option<&str>,
         backup: &Backup,
         has_increments: bool,
         collection: &Collection,
@@ -314,16 +313,6 @@ impl Service {
         }
         if !has_increments {
             return needs("increments", "Use RECURRING '@every 1s', and leave out FULL BACKUP ALWAYS.");
-        }
-        if let Some((other, _)) = self.standby_schedule().await?
-            && Some(other.name()) != name
-        {
-            let message = format!("schedule \"{}\" already has the option \"standby\"", other.name());
-            return Err(failed(
-                sqlstate::DUPLICATE_OBJECT,
-                message,
-                "Several standbys can follow one schedule.",
-            ));
         }
         if !collection.can_create().await.or_job_error()? {
             return needs(
@@ -365,7 +354,7 @@ impl Service {
         }
         let (_, collection) = self.open(&backup.into).await?;
         if is_for_standby {
-            self.check_standby_schedule(name.as_deref(), &backup, full.is_some(), &collection).await?;
+            self.check_standby_schedule(&backup, full.is_some(), &collection).await?;
         }
         let passphrase = backup.into.passphrase.as_ref();
         let old_check = existing.and_then(|old| State::decode(&old.state).ok()?.target.key.check());
@@ -399,6 +388,14 @@ impl Service {
                 format!("schedule \"{}\" already exists", other.name()),
             )),
         };
-        Ok(jobs.create_schedule(new, &on_conflict).await?)
+        let check_beside = |other: &jobs::Schedule| {
+            if is_for_standby && other.kind() == BACKUP && State::decode(&other.state)?.standby.is_some() {
+                let message = format!("schedule \"{}\" already has the option \"standby\"", other.name());
+                return Err(datum::Error::new(sqlstate::DUPLICATE_OBJECT, message)
+                    .hint("Several standbys can follow one schedule."));
+            }
+            Ok(())
+        };
+        Ok(jobs.create_schedule(new, &on_conflict, &check_beside).await?)
     }
 }

@@ -50,17 +50,21 @@ pub struct NewSchedule {
 
 impl Jobs {
     /// Creates a schedule. If one has the name, `on_conflict` may change that one, and says whether it has.
-    /// `None`: nothing was written.
+    /// `check_beside` gets each other schedule, and may refuse the new one. `None`: nothing was written.
     pub fn create_schedule<'a>(
         &'a self,
         new: NewSchedule,
         on_conflict: &'a (dyn Fn(&mut Schedule) -> datum::Result<bool> + Send + Sync),
+        check_beside: &'a (dyn Fn(&Schedule) -> datum::Result<()> + Send + Sync),
     ) -> BoxFuture<'a, txn::Result<Option<ScheduleStatus>>> {
         Box::pin(async move {
-            let context = (new, on_conflict, self.now().await?);
-            let creating = self.transact(&context, |txn, (new, on_conflict, now)| {
+            let context = (new, on_conflict, check_beside, self.now().await?);
+            let creating = self.transact(&context, |txn, (new, on_conflict, check_beside, now)| {
                 Box::pin(async move {
                     let all: Vec<Schedule> = records::scan(txn, keys::all_schedules()).await?;
+                    for other in all.iter().filter(|other| Some(&other.name) != new.name.as_ref()) {
+                        check_beside(other).map_err(txn::Error::User)?;
+                    }
                     let count = all.iter().filter(|other| other.id.owner().is_none()).count();
                     let schedule = match all.into_iter().find(|other| Some(&other.name) == new.name.as_ref())
                     {

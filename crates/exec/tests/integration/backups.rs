@@ -98,7 +98,7 @@ impl Backups for Fake {
                 first_run: schedule.first_run,
                 state: Bytes::new(),
             };
-            Ok(self.jobs.create_schedule(new, &|_| Ok(false)).await.unwrap())
+            Ok(self.jobs.create_schedule(new, &|_| Ok(false), &|_| Ok(())).await.unwrap())
         })
     }
 

@@ -24,7 +24,7 @@ fn new() -> NewSchedule {
 async fn far_nodes_start_and_end_the_job_of_a_schedule_that_is_written_all_the_time() {
     let cluster = Cluster::far(1, Duration::from_millis(300));
     let daily = NewSchedule { recurrence: Recurrence::parse("@daily").unwrap(), ..new() };
-    cluster.gateway.create_schedule(daily, &|_| Ok(false)).await.unwrap();
+    cluster.gateway.create_schedule(daily, &|_| Ok(false), &|_| Ok(())).await.unwrap();
     let (name, began) = (ScheduleRef::Name("s".into()), tokio::time::Instant::now());
     while cluster.gateway.read_schedules().await.unwrap()[0].state.is_empty() {
         assert!(began.elapsed() < Duration::from_secs(120), "no job has ended");
@@ -38,8 +38,8 @@ async fn far_nodes_start_and_end_the_job_of_a_schedule_that_is_written_all_the_t
 async fn a_schedule_starts_one_job_each_time_and_keeps_the_last_records() {
     let cluster = Cluster::new(1_000);
     let gateway = &cluster.gateway;
-    assert!(gateway.create_schedule(new(), &|_| Ok(false)).await.unwrap().is_some());
-    assert!(gateway.create_schedule(new(), &|_| Ok(false)).await.unwrap().is_none());
+    assert!(gateway.create_schedule(new(), &|_| Ok(false), &|_| Ok(())).await.unwrap().is_some());
+    assert!(gateway.create_schedule(new(), &|_| Ok(false), &|_| Ok(())).await.unwrap().is_none());
     let runs = async || gateway.read_schedules().await.unwrap()[0].state.len();
     sleep(Duration::from_secs(145)).await;
     assert_eq!((runs().await, cluster.script.begun.lock().len()), (15, 15));
