@@ -15,6 +15,7 @@ from docs.manual import DOCS
 PAGES = [
     "operate/cluster-settings.md",
     "sql/collations.md",
+    "sql/cube.md",
     "sql/event-triggers.md",
     "sql/extended-statistics.md",
     "sql/intarray.md",

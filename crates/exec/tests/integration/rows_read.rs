@@ -264,6 +264,33 @@ async fn a_limit_that_is_never_reached_does_not_make_a_join_quadratic() {
 }
 
 #[tokio::test]
+async fn an_index_of_cubes_reads_only_the_rows_around_a_place() {
+    let mut shop = Shop::new().await;
+    let tables = "
+        CREATE EXTENSION earthdistance CASCADE;
+        CREATE FUNCTION located(lat float8, lon float8) RETURNS earth IMMUTABLE STRICT LANGUAGE sql AS 'SELECT ll_to_earth(lat, lon)';
+        CREATE TABLE places (id int PRIMARY KEY, lat float8, lon float8, area cube);
+        INSERT INTO places SELECT n, n / 60 - 20, n % 60 - 30, cube(ARRAY[n / 60, n % 60], ARRAY[n / 60 + 1.5, n % 60 + 1.5])
+            FROM generate_series(0, 2999) n;
+        CREATE INDEX ON places USING gist (ll_to_earth(lat, lon)); CREATE INDEX ON places USING gist (located(lat, lon));
+        CREATE INDEX ON places USING gist (area); ANALYZE places";
+    shop.client.rows(tables).await;
+    let lines = "
+        SELECT count(*) FROM places WHERE earth_box(ll_to_earth(0, 0), 120000) @> ll_to_earth(lat, lon) => 9
+        SELECT count(*) FROM places WHERE located(lat, lon) <@ earth_box(located($1, $2), $3) [(0, 0, 120000)] => 9
+        SELECT id FROM places ORDER BY ll_to_earth(lat, lon) <-> ll_to_earth(0.1, 0.2) LIMIT 3 => 1290
+        SELECT id FROM places ORDER BY earth_distance(ll_to_earth($1, $2), ll_to_earth(lat, lon)) LIMIT $3 [(10.1, 5.2, 1)] => 1835
+        SELECT id FROM places WHERE id % 2 = 1 ORDER BY ll_to_earth(lat, lon) <-> ll_to_earth(0.1, 0.2) LIMIT 1 => 1231
+        SELECT id FROM places ORDER BY ll_to_earth(lat, lon) <-> (SELECT ll_to_earth(lat, lon) FROM places WHERE id = 77) LIMIT 1 => 77
+        SELECT count(*) FROM places a JOIN places b ON earth_box(ll_to_earth(a.lat, a.lon), 9) @> ll_to_earth(b.lat, b.lon) WHERE a.id < 5 => 5
+        SELECT sum(b.id) FROM places a, LATERAL (SELECT id FROM places ORDER BY ll_to_earth(lat, lon) <-> ll_to_earth(a.lat, a.lon) LIMIT 1) b WHERE a.id IN (7, 900) => 907
+        SELECT count(*) FROM places WHERE area @> '(40.2, 50.2)' => 4
+        SELECT count(*) FROM places WHERE area && $1 [('(40.2, 50.2),(41.2, 50.3)')] => 6
+        SELECT id FROM places ORDER BY area <#> '(40.7, 50.7)' LIMIT 1 => 2450";
+    shop.reads_few_keys(lines).await;
+}
+
+#[tokio::test]
 async fn the_operators_of_ltree_read_only_their_part_of_a_tree() {
     let mut shop = Shop::new().await;
     let tables = "

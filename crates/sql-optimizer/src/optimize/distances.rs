@@ -2,6 +2,7 @@
 
 use datum::extensions::VECTOR;
 use sql_eval::Expr;
+use sql_eval::extensions::cube;
 use sql_eval::function::{Comparison, Function};
 use sql_parser::stack::with_stack;
 use vector_codes::Metric;
@@ -46,9 +47,11 @@ impl<'e> Distance<'e> {
     }
 }
 
-/// Whether an expression has an operator that a vector index can serve.
+/// Whether an expression has a distance that an index of vectors or of cubes can serve.
 pub(super) fn has_distance(expr: &Expr) -> bool {
-    expr.any(&|part| matches!(part, Expr::Call { function, .. } if metric_of(function).is_some()))
+    let is_distance =
+        |function: &Function| metric_of(function).is_some() || cube::metric_of(function).is_some();
+    expr.any(&|part| matches!(part, Expr::Call { function, .. } if is_distance(function)))
 }
 
 fn metric_of(function: &Function) -> Option<Metric> {

@@ -153,7 +153,11 @@ impl Lowering<'_, '_> {
         let first = limit.and_then(count).map(|rows| (rows + offset.and_then(count).unwrap_or(0.0)).max(1.0));
         let needed = with_exprs(needed, with_ties.into_iter().flatten().map(|k| &k.expr));
         let nearest = bound.as_ref().filter(|_| self.planner.may_search_vectors());
-        let rewritten = nearest.and_then(|_| query_vectors::computed_first(self.planner, input));
+        let may_search_cubes = bound.is_some() && self.planner.reads_cube_table && !self.planner.locks_rows;
+        let rewritten = match nearest.is_some() || may_search_cubes {
+            true => query_vectors::computed_first(self.planner, input),
+            false => None,
+        };
         let input = rewritten.as_ref().unwrap_or(input);
         let request = Request { order: &[], limit: bound.as_ref(), rows: first, nearest };
         let early = self.lower_for(input, &needed, request)?;

@@ -144,6 +144,8 @@ pub(crate) struct Planner<'a> {
     locks_rows: bool,
     /// The statement reads a table that has a vector index.
     reads_vector_table: bool,
+    /// It reads a table that has an index of cubes.
+    reads_cube_table: bool,
     /// The columns of the partitions and children that scans may read.
     members: tree_scan::Members,
     /// The descendants that it may reach.
@@ -201,6 +203,7 @@ impl Planner<'_> {
         if let Rel::Scan { table, cols, .. } = rel {
             self.add_statistics_objects(table, cols);
             self.reads_vector_table |= vector_search::has_vector_index(table);
+            self.reads_cube_table |= nearest::has_cube_index(table);
         }
         self.has_barriers |= matches!(rel, Rel::Barrier { .. });
         self.locks_rows |= matches!(rel, Rel::LockRows { .. });
@@ -314,6 +317,7 @@ fn apply_rules(
         combines_rows: false,
         locks_rows: false,
         reads_vector_table: false,
+        reads_cube_table: false,
         members: HashMap::default(),
         partitions: Choice::default(),
         has_effects: false,

@@ -4,6 +4,8 @@
 //!   ORDER BY place <-> $1 LIMIT 5        the scan returns the rows near $1, and the sort above it stays
 //! ```
 
+use catalog::TableDescriptor;
+use datum::extensions::cube::{self, earth};
 use sql_eval::Expr;
 use sql_eval::extensions::cube::metric_of;
 use sql_eval::inverted::TermClass;
@@ -22,6 +24,12 @@ const ROWS_FETCHED: f64 = 8.0;
 /// A search in place of a scan of the whole table may read at least so many entries. The table may have grown.
 const ENTRIES_MIN: f64 = 20_000.0;
 const ENTRIES_MAX: f64 = 1_000_000.0;
+
+/// Whether a table has an index that a search can read.
+pub(super) fn has_cube_index(table: &TableDescriptor) -> bool {
+    let inverted = table.indexes.iter().filter(|index| index.is_inverted() && index.method.name == "gist");
+    inverted.filter_map(|index| index.key_types(table)).flatten().any(|ty| earth::base_of(ty) == cube::TYPE)
+}
 
 /// The search for the first `count` rows, if it costs less than `path`. That becomes the path for the case that the
 /// search fails.

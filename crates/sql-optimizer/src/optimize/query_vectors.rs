@@ -1,4 +1,5 @@
 //! Computes the vectors that a query searches for before it reads its table, so that a vector index can be used.
+//! It treats cubes alike, for the search of the [nearest](super::nearest) rows.
 //!
 //! ```text
 //!   ORDER BY v <-> (SELECT v FROM t WHERE name = 'x') LIMIT 5
@@ -94,7 +95,10 @@ fn without_first_subquery(rel: &mut Rel, first: &mut Rel) -> Option<Rel> {
 fn without_vector(planner: &Planner<'_>, rel: &mut Rel, first: &mut Rel) -> Option<Rel> {
     let is_vector = |id: ColId| {
         let ty = planner.col(id).ty();
-        matches!(ty, Type::Builtin(Builtin::Vector | Builtin::Halfvec | Builtin::Bit))
+        matches!(
+            ty,
+            Type::Builtin(Builtin::Vector | Builtin::Halfvec | Builtin::Bit | Builtin::Cube | Builtin::Earth)
+        )
     };
     match rel {
         Rel::Apply { input, inner, kind: ApplyUse::Scalar(out) } if is_vector(*out) => {

@@ -82,9 +82,6 @@ impl<'t> Reader<'t> {
         let token = match (number_length(rest.as_bytes()), rest.chars().next()) {
             (_, None) => return invalid("syntax error at end of input"),
             (Some(length), _) => &rest[..length],
-            // PostgreSQL reports a bracket as a parenthesis.
-            (None, Some('[')) => "(",
-            (None, Some(']')) => ")",
             (None, Some(other)) => &rest[..other.len_utf8()],
         };
         invalid(format!("syntax error at or near \"{token}\""))

@@ -1,0 +1,71 @@
+-- The extensions cube and earthdistance, as in PostgreSQL 18.
+SELECT '(1)'::cube;
+CREATE EXTENSION earthdistance;
+CREATE EXTENSION earthdistance CASCADE;
+SELECT name, version, trusted, relocatable, requires, comment FROM pg_available_extension_versions WHERE installed AND name <> 'plpgsql' ORDER BY 1;
+SELECT typname, typtype, typbasetype::regtype, typcategory, typalign, typinput, typoutput, typreceive, typsend FROM pg_type WHERE typname IN ('cube', 'earth', '_cube', '_earth') ORDER BY 1;
+SELECT oid::regprocedure::text, prorettype::regtype, provolatile, proisstrict FROM pg_proc WHERE proname IN ('cube', 'earth', 'll_to_earth', 'earth_box', 'geo_distance') ORDER BY 1;
+SELECT opcname, opcintype::regtype, opcdefault FROM pg_opclass WHERE opcname LIKE '%cube%' ORDER BY 1;
+SELECT a.extname, b.extname FROM pg_depend JOIN pg_extension a ON a.oid = objid JOIN pg_extension b ON b.oid = refobjid;
+-- Text formats.
+CREATE FUNCTION shown(written text, ty text) RETURNS text LANGUAGE plpgsql AS $$ DECLARE result text; detail text; BEGIN EXECUTE format('SELECT $1::%s::text', ty) INTO result USING written; RETURN left(result, 60); EXCEPTION WHEN OTHERS THEN GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL; RETURN concat_ws(' / ', SQLSTATE, SQLERRM, nullif(detail, '')); END $$;
+SELECT w, shown(w, 'cube') FROM unnest(ARRAY['1', ' 1 , 2 ', '(1,2)', '(3,4),(1,2)', '[(1),(2)]', '(1,2),(1,2)', '()', '(),()', '(0),(-0)', '+.5e1,7.', 'nan', '(NaN),(NaN)', '-INFINITY,inf', '', '(', '(1', '1,', '(1),', '[(1)]', '[1,2]', '(1)]', '(1),(2),(3)', '1 2', '1e', '-nan', '.', '(1,2),(3)', '1e500', 'x']) w;
+SELECT shown(repeat('1,', 99) || '1', 'cube'), shown(repeat('1,', 100) || '1', 'cube');
+SELECT w, shown(w, 'earth') FROM unnest(ARRAY['(6378168)', '(0, 0, -6378170)', '(0, 0, 6378175)', '(1),(2)', '(6378168, 0, 0, 0)']) w;
+SELECT cube_send('(1, -2)'), cube_send('(3),(1)'), ARRAY['(1,2)'::cube, '(3),(4)'], '{"(1)",NULL}'::cube[], to_jsonb('(1,2)'::cube);
+-- Functions and operators.
+SELECT cube(1), cube(1, 2), cube(ARRAY[1, 2]), cube(ARRAY[1, 2], ARRAY[3, 0]), cube('(1)'::cube, 2), cube('(1)'::cube, 2, 3), cube('{}'::float8[]);
+SELECT cube('(1,2)'), cube(cube(1));
+SELECT cube(ARRAY[1, NULL]);
+SELECT cube(ARRAY[1], ARRAY[2, 3]);
+SELECT cube(array_fill(0, ARRAY[101]));
+SELECT cube(cube(array_fill(0, ARRAY[100])), 1);
+CREATE TABLE shapes (id int PRIMARY KEY, c cube);
+INSERT INTO shapes VALUES (1, '(1, 2)'), (2, '(3, 4),(0, 0)'), (3, '(2)'), (4, '(1, 1, -5),(2, 2, 5)'), (5, NULL), (6, '(0, 4),(3, 0)');
+SELECT id, cube_dim(c), cube_is_point(c), cube_size(c), cube_ll_coord(c, 2), cube_ur_coord(c, 2), c -> 2, c ~> 3, c ~> -2, c ~> -9, cube_subset(c, '{1,1}'), cube_enlarge(c, 0.5, 3), cube_enlarge(c, -1, 3) FROM shapes ORDER BY id;
+SELECT a.id, b.id, a.c @> b.c, a.c <@ b.c, a.c && b.c, a.c = b.c, a.c <-> b.c, a.c <#> b.c, a.c <=> b.c, cube_union(a.c, b.c), cube_inter(a.c, b.c) FROM shapes a, shapes b WHERE a.id < b.id ORDER BY 1, 2;
+SELECT '(1)'::cube -> 3;
+SELECT '(1)'::cube ~> 0;
+SELECT cube_subset('(1)', '{2}');
+SELECT id, c FROM shapes ORDER BY c, id;
+SELECT count(DISTINCT c) FROM shapes;
+-- Keys keep the corners as they were given.
+CREATE TABLE keyed (c cube PRIMARY KEY);
+INSERT INTO keyed VALUES ('(2, -0),(1, 0)'), ('(1, 0)');
+INSERT INTO keyed VALUES ('(1, 0),(2, 0)');
+SELECT c FROM keyed WHERE c >= '(1, 0)' ORDER BY c;
+CREATE TABLE plots (c cube, EXCLUDE USING gist (c WITH &&));
+INSERT INTO plots VALUES ('(0, 0),(1, 1)'), ('(2, 0),(3, 1)');
+INSERT INTO plots VALUES ('(0.5, 1),(0.7, 9)');
+-- Places.
+SELECT earth(), ll_to_earth(0, 0), pg_typeof(ll_to_earth(0, 0)), pg_typeof(earth_box(ll_to_earth(0, 0), 1)), sec_to_gc(-1), round(sec_to_gc(1e8)), gc_to_sec(1e8), round(gc_to_sec(1e7));
+SELECT round(latitude(e)::numeric, 9), round(longitude(e)::numeric, 9), round(earth_distance(e, ll_to_earth(52.5, 13.4))), round(point(11.5, 48.1) <@> point(13.4, 52.5)) FROM ll_to_earth(48.1, 11.5) e;
+DO $$ BEGIN PERFORM latitude('(1)'::cube); EXCEPTION WHEN check_violation THEN RAISE NOTICE '%', SQLERRM; END $$;
+SELECT ll_to_earth(0, 0) = '(6378168, 0, 0)', ll_to_earth(0, 0) <@ '(0, 0, 0),(7e6, 1, 1)', ll_to_earth(0, 0) -> 1, coalesce(NULL::earth, '(1)'::cube), pg_typeof(ARRAY[ll_to_earth(0, 0), cube(1)]);
+ALTER FUNCTION ll_to_earth SET search_path = public;
+ALTER FUNCTION public.earth_box(earth, float8) RESET search_path;
+CREATE TABLE places (id int PRIMARY KEY, lat numeric, lon numeric, spot earth GENERATED ALWAYS AS (ll_to_earth(lat, lon)) STORED);
+INSERT INTO places SELECT n, n / 40, n % 40 FROM generate_series(0, 1599) n;
+CREATE INDEX by_expression ON places USING gist (ll_to_earth(lat, lon));
+CREATE INDEX by_column ON places USING gist (spot);
+CREATE INDEX sorted ON places (spot);
+ANALYZE places;
+SELECT indexdef FROM pg_indexes WHERE indexname IN ('by_column', 'sorted') ORDER BY 1;
+SELECT id FROM places WHERE earth_box(ll_to_earth(10, 10), 120000) @> ll_to_earth(lat, lon) ORDER BY id;
+SELECT id FROM places ORDER BY spot <-> ll_to_earth(10.2, 10.1) LIMIT 4;
+SELECT id FROM places WHERE spot = ll_to_earth(3, 4);
+SELECT id FROM places ORDER BY spot LIMIT 2;
+DO $$ BEGIN UPDATE places SET lat = 'NaN' WHERE id = 0; EXCEPTION WHEN check_violation THEN RAISE NOTICE '%', SQLERRM; END $$;
+-- Dependencies.
+DROP TABLE shapes, keyed, plots, places;
+DROP EXTENSION cube, earthdistance;
+CREATE SCHEMA tools;
+CREATE EXTENSION earthdistance SCHEMA tools CASCADE;
+SELECT extname, extnamespace::regnamespace FROM pg_extension ORDER BY 1;
+SELECT tools.cube_dim(tools.ll_to_earth(1, 2)), pg_typeof(tools.ll_to_earth(1, 2));
+DO $$ BEGIN DROP EXTENSION cube; EXCEPTION WHEN dependent_objects_still_exist THEN RAISE NOTICE '%', SQLERRM; END $$;
+DROP EXTENSION cube CASCADE;
+CREATE EXTENSION earthdistance SCHEMA tools CASCADE;
+SET client_min_messages = warning;
+DROP SCHEMA tools CASCADE;
+SELECT extname FROM pg_extension;
