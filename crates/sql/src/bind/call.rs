@@ -1,6 +1,7 @@
 //! Calls: operators, functions, aggregates, window functions and set-returning functions, with PostgreSQL's choice
 //! of overloads and its messages.
 
+use base::version::Inactive;
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::Expr;
@@ -9,7 +10,7 @@ use sql_eval::function::{self, Function};
 use super::Binder;
 use super::coerce::{Candidate, Choice, Coercion, resolve_polymorphic, result_type};
 use super::errors::no_function;
-use super::set_functions::set_functions;
+use super::set_functions::{CHECK_ROUTINE, set_functions};
 use crate::logical::{same_expr, volatile};
 use crate::parse::ast::{self, FunctionCall, OpName, Pos};
 
@@ -317,6 +318,11 @@ impl Binder<'_> {
             .map(|(index, f)| Candidate { args: f.args, variadic: f.variadic, index })
             .collect();
         match self.choose(&candidates, types, false) {
+            // A node of 0.5.0 could not bind the definition.
+            Choice::One(_) if name == CHECK_ROUTINE && self.is_before_version_9 && self.is_noting() => {
+                let message = format!("a definition that calls {name} needs cluster version 9");
+                Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message).hint(Inactive::HINT))
+            }
             Choice::One(index) => {
                 Ok(resolve_polymorphic(all[index].args, types).map(|wanted| (&all[index], wanted)))
             }

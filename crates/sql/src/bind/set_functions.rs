@@ -8,6 +8,8 @@ use sql_eval::function::{self, ArgType, ReturnType, SetFunction};
 
 use super::replication::REPLICATION_SET_FUNCTIONS;
 
+pub(super) const CHECK_ROUTINE: &str = "holdfast_check_routine";
+
 const OID: ReturnType = ReturnType::Exact(Type::Oid);
 const TEXT: ReturnType = ReturnType::Exact(Type::Text);
 const TEXTS: ReturnType = ReturnType::Exact(Type::Array(&Type::Text));
@@ -16,7 +18,7 @@ const INT8: ReturnType = ReturnType::Exact(Type::Int8);
 /// The functions, with PostgreSQL's OIDs where it has them. A name has no overloads.
 pub static SET_FUNCTIONS: &[SetFunction] = &[
     SetFunction {
-        name: "holdfast_check_routine",
+        name: CHECK_ROUTINE,
         oid: 12941,
         args: &[ArgType::Exact(Type::RegProcedure)],
         variadic: false,
@@ -32,7 +34,7 @@ pub static SET_FUNCTIONS: &[SetFunction] = &[
         ],
         strict: true,
         volatility: Volatility::Volatile,
-        eval: |args, context| session_rows("holdfast_check_routine", args, context),
+        eval: |args, context| session_rows(CHECK_ROUTINE, args, context),
     },
     SetFunction {
         name: "holdfast_last_read",

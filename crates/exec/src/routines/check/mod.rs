@@ -92,6 +92,7 @@ async fn check_call(nested: &mut Session, call: &Invocation<'_>) -> Result<Vec<F
     let walked = match call.routine.language {
         Language::Sql => super::sql_body::check_statements(&mut check, call).await,
         Language::PlPgSql => crate::plpgsql::check_statements(&mut check, call).await,
+        Language::C => Ok(()),
     };
     let findings = check.into_findings();
     frame.resume_checks(suspended);
