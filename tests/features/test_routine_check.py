@@ -154,6 +154,15 @@ def test_only_the_owner_may_check(session):
     assert session.execute("SELECT sqlstate FROM holdfast_check_routine('f()')").fetchall() == [("42883",)]
 
 
+@pytest.mark.long
+def test_no_view_calls_it_before_cluster_version_9(start):
+    with psycopg.connect(start(flags=["--hold-version", "8"]).url(), autocommit=True) as held:
+        held.execute("CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'")
+        assert held.execute("SELECT * FROM holdfast_check_routine('f()')").fetchall() == []
+        with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="needs cluster version 9"):
+            held.execute("CREATE VIEW v AS SELECT c.* FROM pg_proc p, holdfast_check_routine(p.oid) c")
+
+
 def test_each_alternative_of_the_manual_is_the_hint_of_its_extensions(session):
     section = (DOCS / "sql/extensions.md").read_text().split("## Alternatives")[1].split("\n## ")[0]
     rows = re.findall(r"(?m)^\| (`.*?) \| (.*) \|$", section)

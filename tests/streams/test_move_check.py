@@ -133,6 +133,14 @@ def test_a_missing_extension_is_named_with_its_alternative(postgres, one_node):
 
 
 @pytest.mark.long
+def test_privileges_on_a_missing_member_of_an_extension_are_left_out(postgres, one_node):
+    move = Move(postgres, one_node)
+    move.source.run("""CREATE SCHEMA tools; CREATE EXTENSION pgcrypto SCHEMA tools; CREATE EXTENSION pg_stat_statements SCHEMA tools;
+                       CREATE ROLE ann; GRANT ALL ON ALL ROUTINES IN SCHEMA tools TO ann; GRANT ALL ON ALL TABLES IN SCHEMA tools TO ann""")
+    assert "left out GRANT ALL ON FUNCTION tools.pgp_pub_decrypt(" in move.run("check")
+
+
+@pytest.mark.long
 def test_a_database_with_pg_cron_moves_and_its_jobs_are_named(start_postgres, one_node):
     if not (program("initdb").parents[1] / "lib/pg_cron.so").exists():
         raise Missing("needs pg_cron: apt-get install postgresql-15-cron")
