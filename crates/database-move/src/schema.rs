@@ -110,7 +110,10 @@ impl<'a> SchemaLoad<'a> {
         // Such as those on the members of an extension that Holdfast lacks. A refused object has its own problem.
         let is_privilege_on_nothing = ["GRANT ", "REVOKE "].iter().any(|start| statement.starts_with(*start))
             && matches!(sqlstate(error), "42883" | "42P01");
-        if self.skips_refused || is_privilege_on_nothing || DISPENSABLE.iter().any(|start| statement.starts_with(*start)) {
+        if self.skips_refused
+            || is_privilege_on_nothing
+            || DISPENSABLE.iter().any(|start| statement.starts_with(*start))
+        {
             warn(&format!("left out {text}"));
         } else {
             self.problems.add(&format!("Holdfast refuses {text}"));

@@ -156,7 +156,7 @@ impl Stream<'_> {
     /// A role that may not publish all tables can still list those that it owns. The tables of pg_cron must stay out.
     async fn publish(&self) -> Result<()> {
         let create = format!("CREATE PUBLICATION {}", self.name);
-        if self.from.is_holdfast || !self.from.holds(tables::HAS_CRON).await? {
+        if !self.from.holds(tables::HAS_CRON).await? {
             match self.from.run(&format!("{create} FOR ALL TABLES")).await {
                 Err(error) if sqlstate(&error) == "42501" => {}
                 created => return created,

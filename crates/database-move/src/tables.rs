@@ -6,12 +6,12 @@ use anyhow::Result;
 
 use crate::server::Server;
 
-/// The relations of users as `c`, with their schemas as `n`. Those of pg_cron are not among them, because Holdfast keeps
-/// its jobs in another form. More conditions may follow.
+/// The relations of users as `c`, with their schemas as `n`. Those of pg_cron are not among them, because the receiver
+/// of a stream would run the jobs too. More conditions may follow.
 pub(crate) const RELATIONS: &str = "pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
     WHERE left(n.nspname, 3) <> 'pg_' AND n.nspname <> 'information_schema' \
-    AND (n.nspname <> 'cron' OR c.relname NOT IN ('job', 'job_run_details', 'jobid_seq', 'runid_seq') \
-    OR NOT EXISTS (SELECT 1 FROM pg_extension WHERE extname = 'pg_cron'))";
+    AND (n.nspname <> 'cron' OR c.oid NOT IN (SELECT objid FROM pg_depend JOIN pg_extension e ON e.oid = refobjid \
+    WHERE extname = 'pg_cron' AND deptype = 'e' AND classid = 'pg_class'::regclass))";
 /// The database has pg_cron.
 pub(crate) const HAS_CRON: &str = "true FROM pg_extension WHERE extname = 'pg_cron'";
 /// The name of `c`.
