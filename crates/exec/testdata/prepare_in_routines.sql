@@ -6,6 +6,7 @@ CREATE FUNCTION first_of(statement text) RETURNS text LANGUAGE plpgsql AS $$ DEC
 CREATE FUNCTION all_above(n int) RETURNS SETOF notes LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY EXECUTE format('EXECUTE above (%s)', n); END $$;
 SELECT first_of('EXECUTE above (1)'), first_of('EXECUTE above (length(first_of(''EXECUTE above (0)'')) - 5)');
 SELECT * FROM all_above(1);
+DO $$ BEGIN EXECUTE 'EXECUTE above ($1)' USING 'text'; EXCEPTION WHEN undefined_parameter THEN RAISE NOTICE '%', SQLERRM; END $$;
 DO $$ DECLARE r record; n int; BEGIN FOR r IN EXECUTE 'EXECUTE above (1)' LOOP RAISE NOTICE '%', r; END LOOP; EXECUTE 'EXECUTE above (0)'; GET DIAGNOSTICS n = ROW_COUNT; RAISE NOTICE '%', n; END $$;
 DO $$ DECLARE c refcursor; r record; BEGIN OPEN c SCROLL FOR EXECUTE 'EXECUTE above (0)'; FETCH LAST FROM c INTO r; DEALLOCATE above; FETCH PRIOR FROM c INTO r; RAISE NOTICE '%', r; END $$;
 SELECT first_of('EXECUTE above (1)');

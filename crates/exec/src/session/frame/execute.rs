@@ -32,6 +32,8 @@ impl Frame<'_> {
             return Err(Error::internal("EXECUTE is bound as another statement"));
         };
         self.check_allowed(planned)?;
+        // The arguments are bound without the types of the routine's parameters, so they cannot have their values.
+        planned.prepared.parsed.as_ref().map_or(Ok(()), sql::Parsed::refuse_params)?;
         // The arguments may call functions that read.
         if self.checks_before_snapshot(|_| !args.is_empty()) {
             self.session.parts()?.0.settle_checks().await?;
