@@ -1,6 +1,7 @@
 """A job of pg_cron has the rights of its role, and gives no role further ones (CR1, CR2)."""
 
 import contextlib
+import json
 
 import psycopg
 import pytest
@@ -130,3 +131,14 @@ def test_cr2_a_job_does_not_run_in_a_new_database_with_the_name_of_its_own(log_i
     root.execute("DROP DATABASE second")
     root.execute("CREATE DATABASE second OWNER ann")
     eventually(lambda: not one(root, "SELECT active FROM cron.job"))
+
+
+@pytest.mark.long
+def test_cr1_a_run_is_audited_as_its_role(start, tmp_path):
+    audit = tmp_path / "audit.jsonl"
+    node = start(secure=True, flags=["--audit-file", str(audit)])
+    node.sql(f"""{SETUP}; ALTER ROLE ann SET audit_log = 'login, write';
+                 SELECT cron.schedule_in_database('n', '1 seconds', '{NOTE}', 'holdfast', 'ann')""")
+    eventually(lambda: audit.read_text().count(NOTE) >= 2)
+    records = map(json.loads, audit.read_text().split("\n")[:-1])
+    assert {it["class"] for it in records if it.get("user") == "ann"} == {"login", "write"}
