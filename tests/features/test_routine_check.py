@@ -145,13 +145,14 @@ def test_a_trigger_function_is_bound_for_the_tables_of_its_triggers(session):
     assert rows == [("SELECT lost(NEW.id)", ["NEW", "NEW.id"], ["orders", "integer"])]
 
 
-def test_only_the_owner_may_check(session):
-    role = f"checker_{session.info.dbname}"
-    session.execute(f"CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT lost()'; CREATE ROLE {role}; SET ROLE {role}")
-    with pytest.raises(psycopg.errors.InsufficientPrivilege):
-        session.execute("SELECT * FROM holdfast_check_routine('f()')")
-    session.execute(f"RESET ROLE; ALTER FUNCTION f OWNER TO {role}; SET ROLE {role}")
-    assert session.execute("SELECT sqlstate FROM holdfast_check_routine('f()')").fetchall() == [("42883",)]
+def test_only_the_owner_may_check(secure_node):
+    secure_node.sql("CREATE DATABASE checked")
+    with psycopg.connect(secure_node.url("checked"), autocommit=True) as session:
+        session.execute("CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN lost(); END'; CREATE ROLE checker; SET ROLE checker")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            session.execute("SELECT * FROM holdfast_check_routine('f()')")
+        session.execute("RESET ROLE; ALTER FUNCTION f OWNER TO checker; SET ROLE checker")
+        assert session.execute("SELECT sqlstate FROM holdfast_check_routine('f()')").fetchall() == [("42883",)]
 
 
 @pytest.mark.long

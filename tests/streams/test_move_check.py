@@ -7,6 +7,7 @@ import pytest
 
 from harness import Missing
 from harness.postgres import postgres_18, program
+from streams.database import Database
 from streams.move import Move
 
 TABLES = """
@@ -133,11 +134,15 @@ def test_a_missing_extension_is_named_with_its_alternative(postgres, one_node):
 
 
 @pytest.mark.long
-def test_privileges_on_a_missing_member_of_an_extension_are_left_out(postgres, one_node):
-    move = Move(postgres, one_node)
+def test_privileges_on_a_missing_member_of_an_extension_are_left_out(start_postgres, start, certs):
+    postgres = start_postgres(programs=postgres_18())
+    node = start(certs=certs, flags=["--allowed-destinations", postgres.servers[0].sql_addr])
+    move = Move(postgres, Database([node], "holdfast"))
+    move.flags["--target"] = node.url("new_shop")
     move.source.run("""CREATE SCHEMA tools; CREATE EXTENSION pgcrypto SCHEMA tools; CREATE EXTENSION pg_stat_statements SCHEMA tools;
                        CREATE ROLE ann; GRANT ALL ON ALL ROUTINES IN SCHEMA tools TO ann; GRANT ALL ON ALL TABLES IN SCHEMA tools TO ann""")
-    assert "left out GRANT ALL ON FUNCTION tools.pgp_pub_decrypt(" in move.run("check")
+    # Holdfast lacks its last argument.
+    assert "left out GRANT ALL ON FUNCTION tools.pg_stat_statements_reset(" in move.run("check")
 
 
 @pytest.mark.long
