@@ -427,7 +427,8 @@ fn function(name: &str, types: Option<&[u32]>) -> Result<Object<'static>> {
     let (schema, last) = name.rsplit_once('.').unwrap_or(("", name));
     let mut found = system_views::functions_named(last);
     // Only the functions of extensions are in other schemas than pg_catalog.
-    let is_of_extension = |oid: u32| datum::extensions::of_member(oid).is_some() || last == sql::RESET_STATEMENTS;
+    let is_of_extension =
+        |oid: u32| datum::extensions::of_member(oid).is_some() || last == sql::RESET_STATEMENTS;
     found.retain(|(oid, ..)| schema.is_empty() || is_of_extension(*oid));
     found.retain(|(_, _, args)| types.is_none_or(|types| types == args));
     match found.as_slice() {
