@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 use security::sealing::{self, Keystream, Secret};
 
-use crate::format::{Kind, Link, MARK_START, Mark, SegmentName, intact_hash};
+use crate::format::{Kind, Link, MARK_START, Mark, SegmentName, intact_hash, seconds_of};
 
 /// The name of the spool in the data directory.
 pub const FOLDER: &str = "audit-spool";
@@ -62,7 +62,32 @@ impl Spool {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }
+        // If this fails, `verify` reports the missing end.
+        if let Some(chain) = &remains.last_chain
+            && let Ok(Some(name)) = self.reopen(&remains.segments, chain)
+        {
+            remains.segments.retain(|(other, _)| *other != name);
+            remains.segments.push((name, 0));
+        }
         Ok(remains)
+    }
+
+    /// A crash between two segments leaves no open one for its mark. Then this adds one, and returns its name.
+    fn reopen(&self, segments: &[(SegmentName, u64)], chain: &str) -> io::Result<Option<SegmentName>> {
+        for (name, _) in segments.iter().rev().filter(|(name, _)| name.chain == chain) {
+            let Some(text) = self.load(name)? else { continue };
+            let line = text.lines().next_back().unwrap_or_default();
+            let end = mark_of(line).filter(|end| end.mark == Kind::Close);
+            let Some((end, hash)) = end.zip(intact_hash(line)) else { break };
+            let first = Mark { segment: end.segment + 1, ..end.followed_by(Kind::Open, hash) };
+            let opened = seconds_of(&first.time).unwrap_or(name.opened);
+            let next = SegmentName { segment: first.segment, opened, ..name.clone() };
+            // The crash may have left this file without its first line.
+            drop(self.remove(&next));
+            self.create(&next, &first.line().0)?;
+            return Ok(Some(next));
+        }
+        Ok(None)
     }
 
     pub fn note_chain(&self, chain: &str, has_stopped: bool) -> io::Result<()> {
@@ -130,10 +155,13 @@ impl SpoolFile {
     }
 }
 
+fn mark_of(line: &str) -> Option<Mark> {
+    intact_hash(line).and_then(|_| serde_json::from_str::<Mark>(line).ok())
+}
+
 /// A closed segment as it is, so that `verify` sees what was changed here. An open one ends with its last whole record,
 /// and gets the mark of a crash.
 fn closed(text: &str) -> Option<String> {
-    let mark_of = |line: &str| intact_hash(line).and_then(|_| serde_json::from_str::<Mark>(line).ok());
     if text.ends_with('\n')
         && text.lines().next_back().and_then(mark_of).is_some_and(|it| it.mark != Kind::Open)
     {

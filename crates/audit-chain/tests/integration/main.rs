@@ -230,6 +230,29 @@ async fn au2_the_next_run_uploads_what_a_crash_in_an_outage_has_left() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn au2_a_crash_between_two_segments_ends_its_chain_too() {
+    for has_empty_file in [false, true] {
+        let mut site = Site::new();
+        site.bucket.is_down.store(true, Ordering::Relaxed);
+        let run = site.start();
+        run.record(2);
+        tokio::time::sleep(SEGMENT_TIME).await;
+        run.crash().await;
+        let files = std::fs::read_dir(site.dir.path().join("spool")).unwrap();
+        let mut paths = files.map(|file| file.unwrap().path());
+        let second = paths.find(|path| path.to_string_lossy().contains("+0000000002-")).unwrap();
+        match has_empty_file {
+            true => std::fs::write(second, "").unwrap(),
+            false => std::fs::remove_file(second).unwrap(),
+        }
+        site.bucket.is_down.store(false, Ordering::Relaxed);
+        site.start().stop().await;
+        let report = site.verify().await;
+        assert_eq!((report.records, report.problems), (2, Vec::<String>::new()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn au3_without_a_spool_the_memory_is_bounded_and_the_gap_is_named() {
     let mut site = Site::new();
     std::fs::write(site.dir.path().join("spool"), "").unwrap();
