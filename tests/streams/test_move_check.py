@@ -46,7 +46,7 @@ HARMLESS = """
         DELETE FROM dropped WHERE id = n;
         PERFORM misspelt FROM orders WHERE id = n;
         PERFORM sound(n, 'x');
-        PERFORM nextval('no_sequence');
+        PERFORM NULL::no_type;
         DELETE FROM orders;
     END$$;
     CREATE FUNCTION unfinished() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1 +; END';
@@ -64,8 +64,8 @@ WORKING = [
 ]
 FAILING = [
     "SELECT xpath('/a', doc), 1 + 2 FROM orders WHERE at > now() - interval '1 day'",
-    "UPDATE orders SET note = xpath_exists('/a', doc), id = nextval('calls') + extract(day FROM at)",
-    "SET auto_explain.log_analyze = on",
+    "UPDATE orders SET note = xpath_exists('/a', doc), id = nextval('calls') + extract(day FROM now())",
+    "SET trace_notify = off",
     "LOAD 'plpgsql'",
 ]
 
@@ -103,7 +103,7 @@ def test_a_function_that_cannot_run_is_a_problem_unless_it_was_broken_before(sta
 @pytest.mark.long
 @pytest.mark.parametrize("version", [15, 18])
 def test_the_statements_of_the_application_are_prepared_and_none_runs(start_postgres, one_node, version):
-    move = start_move(start_postgres, one_node, version, shared_preload_libraries="pg_stat_statements,auto_explain")
+    move = start_move(start_postgres, one_node, version, shared_preload_libraries="pg_stat_statements")
     move.source.run(TABLES + "CREATE EXTENSION pg_stat_statements")
     for statement in WORKING:
         move.source.run(statement)
