@@ -159,3 +159,17 @@ def test_co6_an_idle_node_that_is_cut_off_knows_what_was_revoked_before(cluster)
     clerk = Client(idle, None, user="clerk")
     assert clerk.stale(TOTAL) == [(300, 3)]
     assert clerk.stale(PRICE).startswith("42501")
+
+
+def test_a_cut_may_last_longer_than_old_versions_are_kept(cluster):
+    """Beyond --gc-ttl, each query looked for dropped tables in a catalog that the node cannot have, and failed."""
+    nodes = shop(cluster, flags=["--gc-ttl", "15s"])
+    await_closed(nodes[0])
+    client = Client(nodes[2])
+    nodes.network.isolate(nodes[2])
+
+    def is_long_ago() -> bool:
+        assert client.ask(TOTAL) == [(3000, 30)]
+        return any(float(re.findall(r"[\d.]+", message)[0]) > 25 for message, _ in client.warnings)
+
+    eventually(is_long_ago, interval=0.3)

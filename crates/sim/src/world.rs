@@ -57,7 +57,8 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     // In most runs, replicas hibernate between two heartbeats, or between two writes.
     let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);
     // The other runs have the deadlines of a real node.
-    let collects = options.seed % 11 < 8 && !options.original;
+    let needs_old_versions = options.workloads.iter().any(|name| name == "cut-off-served");
+    let collects = options.seed % 11 < 8 && !options.original && !needs_old_versions;
     // With slices of eight keys, a commit of more than 64 is open.
     let is_sliced = options.workloads.iter().any(|name| name == "bulk") || options.seed % 13 < 6;
     let slice_keys = if is_sliced && !options.original { 8 } else { admission::SLICE_KEYS };

@@ -21,8 +21,9 @@ const ROWS: u64 = 4;
 const TURN: Duration = Duration::from_secs(16);
 const CUT_OFF_FOR: Duration = Duration::from_secs(9);
 /// The settings of the readers of a node. A cut outlasts the last one.
-const LIMITS: [Duration; 3] =
-    [Duration::from_secs(3_600), Duration::from_secs(3_600), Duration::from_secs(7)];
+const LIMITS: [Duration; 3] = [Duration::from_secs(3_600), PATIENT, Duration::from_secs(7)];
+/// The reader with this setting keeps a stale block open until the cut has ended.
+const PATIENT: Duration = Duration::from_secs(1_800);
 /// By then a node has noticed that a cut has begun or ended.
 const NOTICED_WITHIN: Duration = Duration::from_secs(4);
 /// CO7: far less than any timeout.
@@ -200,7 +201,7 @@ impl CutOff {
             (_, Some(true)) if reader.limit > TURN && !is_stale => {
                 wrong("a node that is cut off gives no stale answer")
             }
-            (_, Some(true)) if took > ANSWERED_WITHIN => {
+            (_, Some(true)) if is_stale && took > ANSWERED_WITHIN => {
                 wrong(format!("a node that is cut off needs {took:?}"))
             }
             (_, Some(false)) if is_stale => wrong("a node with a quorum gives a stale answer"),
@@ -223,22 +224,27 @@ impl CutOff {
                 first.n, second.n
             ));
         }
-        if session.rng.below(3) > 0 {
+        if reader.limit != PATIENT {
             return Ok(());
         }
         while session.is_cut_off() && reader.shared.phase.get() == Phase::Faults {
             linger(&session.rng, 400).await;
         }
         tokio::time::sleep(NOTICED_WITHIN / 2).await;
-        let refused = match session.rng.below(4) {
-            0 => format!("UPDATE {} SET n = n WHERE k = 0", self.table),
-            1 => format!("SELECT n FROM {} FOR SHARE", self.table),
-            _ => "SELECT pg_try_advisory_xact_lock_shared(7301)".to_owned(),
-        };
-        match session.ask(&refused).await {
-            Ok(_) => wrong(format!("a stale block runs `{refused}`")),
-            Err(failure) => Err(failure),
+        let refused = [
+            "SELECT pg_try_advisory_xact_lock_shared(7301)".to_owned(),
+            format!("UPDATE {} SET n = n WHERE k = 0", self.table),
+            format!("SELECT n FROM {} FOR SHARE", self.table),
+        ];
+        session.ask("SAVEPOINT attempt").await?;
+        for sql in refused {
+            match session.ask(&sql).await {
+                Ok(_) => return wrong(format!("a stale block runs `{sql}`")),
+                Err(Failure::Code(_)) => session.ask("ROLLBACK TO attempt").await?,
+                Err(failure) => return Err(failure),
+            };
         }
+        Ok(())
     }
 
     /// CO2: no answer lacks the commit of its token.

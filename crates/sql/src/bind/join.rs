@@ -235,7 +235,11 @@ impl Binder<'_> {
             JoinKind::Right => (right, left, JoinKind::Left),
             other => (left, right, other),
         };
-        let guards = if kind == JoinKind::Left { guards_of_right(&on, &left.cols(), &right.cols()) } else { Vec::new() };
+        let guards = if kind == JoinKind::Left {
+            guards_of_right(&on, &left.cols(), &right.cols())
+        } else {
+            Vec::new()
+        };
         let pending = match one_sided(pending, &left.cols(), &right.cols(), &guards) {
             Ok((of_left, of_right)) => {
                 let keep: Vec<ColId> = left.cols().into_iter().chain(right.cols()).collect();

@@ -289,7 +289,8 @@ impl Session {
     /// Rows of dropped and truncated tables are removed earlier than their versions would be. Returns 72000 if a plan
     /// would miss rows for that reason.
     pub(in crate::session) async fn check_rows_are_kept(&mut self, query: &Query) -> Result<()> {
-        let Some(tx) = self.tx.as_ref().filter(|tx| tx.is_as_of()) else { return Ok(()) };
+        // A node that is cut off cannot read a later catalog. A replica that has removed the rows refuses the read (T8).
+        let Some(tx) = self.tx.as_ref().filter(|tx| tx.is_as_of() && !tx.is_stale()) else { return Ok(()) };
         let since = Timestamp::new(self.node.env.clock().wall(), 0).sub(self.node.config.garbage_ttl);
         if tx.read_ts() >= since {
             return Ok(());

@@ -83,7 +83,9 @@ impl Session {
                 return Ok(false);
             }
             let now = node.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
-            let at_least = now.sub(limit).max(self.shared.read_after().unwrap_or(Timestamp::ZERO));
+            let oldest = if planted::on(Bug::StaleBeyondLimit) { Timestamp::ZERO } else { now.sub(limit) };
+            let token = self.shared.read_after().filter(|_| !planted::on(Bug::StaleIgnoresToken));
+            let at_least = oldest.max(token.unwrap_or(Timestamp::ZERO));
             let at_least = if planted::on(Bug::StaleAtCatalogTime) { Timestamp::MAX } else { at_least };
             let Some(read_ts) = sender.closed_within_reach(&catalog_key, at_least).await else {
                 return Err(cannot_read("it reaches no replica that can serve the catalog"));
