@@ -47,14 +47,15 @@ def test_binary_formats(database):
         assert receive("earth", box) == b"23514"
 
 
-def test_only_the_owner_sets_the_search_path_of_a_function(fresh_node):
-    fresh_node.sql("CREATE EXTENSION earthdistance CASCADE; CREATE ROLE guest; CREATE EXTENSION unaccent")
-    with psycopg.connect(fresh_node.url(), autocommit=True) as c:
+def test_only_the_owner_sets_the_search_path_of_a_function(secure_node):
+    secure_node.sql("CREATE DATABASE geofences")
+    with psycopg.connect(secure_node.url("geofences"), autocommit=True) as c:
+        c.execute("CREATE EXTENSION earthdistance CASCADE; CREATE EXTENSION unaccent")
         c.execute("ALTER FUNCTION ll_to_earth SET search_path = public")
         for change in ("ll_to_earth SET work_mem = '1MB'", "ll_to_earth SECURITY DEFINER", "unaccent(text) SET search_path = public"):
             with pytest.raises(psycopg.errors.FeatureNotSupported):
                 c.execute(f"ALTER FUNCTION {change}")
-        c.execute("SET ROLE guest")
+        c.execute("SET ROLE ann")
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             c.execute("ALTER FUNCTION ll_to_earth SET search_path = public")
 

@@ -287,6 +287,8 @@ impl Ddl<'_> {
             if let Some(Descriptor::Extension(other)) = self.catalog().get(id).cloned() {
                 along.push(what);
                 Box::pin(self.drop_extension(&other, true, along)).await?;
+                // Objects that use both have gone, so the list is made again.
+                return Box::pin(self.drop_extension(dropped, true, along)).await;
             } else if let Some(domain) = self.catalog().type_by_id(id).cloned() {
                 along.push(what);
                 self.drop_type(&domain, true, &mut BTreeSet::new(), along).await?;

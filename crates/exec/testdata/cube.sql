@@ -42,6 +42,7 @@ SELECT earth(), ll_to_earth(0, 0), pg_typeof(ll_to_earth(0, 0)), pg_typeof(earth
 SELECT round(latitude(e)::numeric, 9), round(longitude(e)::numeric, 9), round(earth_distance(e, ll_to_earth(52.5, 13.4))), round(point(11.5, 48.1) <@> point(13.4, 52.5)) FROM ll_to_earth(48.1, 11.5) e;
 DO $$ BEGIN PERFORM latitude('(1)'::cube); EXCEPTION WHEN check_violation THEN RAISE NOTICE '%', SQLERRM; END $$;
 SELECT ll_to_earth(0, 0) = '(6378168, 0, 0)', ll_to_earth(0, 0) <@ '(0, 0, 0),(7e6, 1, 1)', ll_to_earth(0, 0) -> 1, coalesce(NULL::earth, '(1)'::cube), pg_typeof(ARRAY[ll_to_earth(0, 0), cube(1)]);
+SELECT ll_to_earth(0, 0) IN ('(1)', '(2)'), pg_typeof(coalesce(ll_to_earth(0, 0), NULL)), shown('1e500 x', 'cube');
 ALTER FUNCTION ll_to_earth SET search_path = public;
 ALTER FUNCTION public.earth_box(earth, float8) RESET search_path;
 CREATE TABLE places (id int PRIMARY KEY, lat numeric, lon numeric, spot earth GENERATED ALWAYS AS (ll_to_earth(lat, lon)) STORED);

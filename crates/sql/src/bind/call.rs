@@ -269,6 +269,13 @@ impl Binder<'_> {
             {
                 return Ok(found);
             }
+            // So is `cube('(1, 2)')`.
+            if name == datum::extensions::CUBE.name
+                && matches!(args.as_slice(), [(Expr::Const(_, Type::Unknown), _)])
+                && let Some(found) = self.cast_by_call(call, &args)?
+            {
+                return Ok(found);
+            }
             if let Some(found) = self.scalar_call(name, args.clone(), call.variadic, pos)? {
                 return Ok(found);
             }

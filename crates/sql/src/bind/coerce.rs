@@ -344,6 +344,8 @@ pub(crate) fn common(types: &[Type]) -> Option<Type> {
         }
     }
     let found = found.unwrap_or(Type::Text);
+    // A literal beside a domain gets the base type.
+    let found = if types.contains(&Type::Unknown) { earth::base_of(found) } else { found };
     types.iter().all(|t| can_coerce(*t, found, Coercion::Implicit)).then_some(found)
 }
 

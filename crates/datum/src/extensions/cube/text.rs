@@ -18,12 +18,9 @@ pub(super) fn parse(text: &str) -> Result<Cube> {
     if has_brackets {
         reader.expect(']')?;
     }
-    if !reader.rest().is_empty() {
-        return Err(reader.unexpected());
-    }
     let values =
         |numbers: &[&str]| numbers.iter().map(|number| parse_f64(number)).collect::<Result<Vec<_>>>();
-    match second {
+    let cube = match second {
         None => Ok(Cube::point(values(&first)?)),
         Some(second) if second.len() == first.len() => {
             Ok(Cube::new(values(&first)?.into_iter().zip(values(&second)?).map(|(a, b)| Side(a, b))))
@@ -33,7 +30,8 @@ pub(super) fn parse(text: &str) -> Result<Cube> {
             first.join(","),
             second.join(",")
         ))),
-    }
+    }?;
+    if reader.rest().is_empty() { Ok(cube) } else { Err(reader.unexpected()) }
 }
 
 pub(super) fn write(bytes: &[u8], settings: &FormatSettings, out: &mut Vec<u8>) -> Result<()> {
