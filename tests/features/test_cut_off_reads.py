@@ -1,6 +1,7 @@
 """Under cut_off_max_staleness, a node that is cut off answers from one old snapshot, and warns (CO1 to CO7)."""
 
 import re
+import time
 import urllib.error
 
 import psycopg
@@ -159,6 +160,26 @@ def test_co6_an_idle_node_that_is_cut_off_knows_what_was_revoked_before(cluster)
     clerk = Client(idle, None, user="clerk")
     assert clerk.stale(TOTAL) == [(300, 3)]
     assert clerk.stale(PRICE).startswith("42501")
+
+
+def test_a_node_whose_requests_are_relayed_checks_logins_in_the_present(cluster):
+    """It has no connection to most replicas of the catalog, and used the catalog of its own replica."""
+    nodes = cluster(4, partitions=True)
+    nodes.await_replicas()
+    inside, others = nodes[3], [nodes[0], nodes[1], nodes[2]]
+    # At least one of them makes no quorum with it.
+    for number, relay in enumerate(others):
+        for other in others:
+            if other is not relay:
+                nodes.network.cut(inside, other)
+                nodes.network.cut(other, inside)
+        eventually(lambda: Client(relay, None).ask(f"CREATE TABLE IF NOT EXISTS t{number} ()") == [], interval=0.3)
+        time.sleep(3)  # By then the node has closed its silent connections.
+        eventually(lambda: Client(inside, None).ask(f"TABLE t{number}") == [], interval=0.3)
+        relay.sql(f"CREATE ROLE clerk{number} LOGIN")
+        inside.connect(user=f"clerk{number}")
+        nodes.network.heal()
+        eventually(lambda: all(is_ready(node, "/readyz") for node in nodes), interval=0.3)
 
 
 def test_a_cut_may_last_longer_than_old_versions_are_kept(cluster):
