@@ -58,6 +58,7 @@ def test_cr1_all_privileges_on_the_schema_give_no_job_of_another_role(log_in):
         "SELECT cron.store_job(10, 'n', '1 seconds', 'SELECT', 'holdfast', 'root', true)",
         "UPDATE cron.job_name SET id = 10", "TRUNCATE cron.job_name", "DELETE FROM cron.job_progress",
         "CREATE TRIGGER mine BEFORE INSERT ON cron.job_run_details FOR EACH ROW EXECUTE FUNCTION mine()",
+        "CREATE TABLE own (n int); CREATE TRIGGER lent BEFORE INSERT ON own FOR EACH ROW EXECUTE FUNCTION cron.check_row()",
         "CREATE TABLE child (runid bigint REFERENCES cron.job_run_details ON DELETE CASCADE)",
         "SET enforce_privileges = off",
     ]:
