@@ -1,8 +1,8 @@
 //! [`Timetable`]: when a job of the extension pg_cron is due. Times are microseconds since 2000-01-01 UTC.
 
 use chrono::DateTime;
-use croner::Cron;
 use croner::parser::CronParser;
+use croner::{Cron, Weekday};
 use datum::datetime::TimeZone;
 
 const SECOND: i64 = 1_000_000;
@@ -69,6 +69,8 @@ impl Timetable {
             Timetable::Seconds(seconds) => {
                 return Some((after.div_euclid(seconds * SECOND) + 1) * seconds * SECOND);
             }
+            // The search would go through thousands of years, while the other jobs of the database wait.
+            Timetable::Calendar { cron, .. } if !has_a_day(cron) => return None,
             Timetable::Calendar { cron, is_hourly } => (cron, *is_hourly),
         };
         let offset = |utc: i64| i64::from(zone.offset_at(utc)) * SECOND;
@@ -93,6 +95,17 @@ impl Timetable {
             }
         }
     }
+}
+
+/// Whether any day matches. Within 40 years each date falls on each day of the week.
+fn has_a_day(cron: &Cron) -> bool {
+    let is_match = |year: i32, month: u32, day: u32| {
+        let mut weekdays = (0..7).map(Weekday::from_days_from_sunday);
+        weekdays.any(|weekday| cron.pattern.day_match(year, month, day, weekday).unwrap_or(false))
+    };
+    let mut months = (1..=12).filter(|month| cron.pattern.month_match(*month).unwrap_or(false));
+    // A common year and a leap year.
+    months.any(|month| (1..=31).any(|day| is_match(2001, month, day) || is_match(2004, month, day)))
 }
 
 /// The first local time after `after` that matches.
@@ -159,6 +172,16 @@ mod tests {
                 Some(at(expected)),
                 "{text} {after}"
             );
+        }
+    }
+
+    #[test]
+    fn a_day_that_never_comes_is_known_without_a_search() {
+        for (text, expected) in
+            [("0 0 30 2 *", false), ("0 0 31 4,6 *", false), ("0 0 29 2 *", true), ("0 0 30 2 mon", true)]
+        {
+            let Ok(Timetable::Calendar { cron, .. }) = Timetable::parse(text) else { panic!("{text}") };
+            assert_eq!(has_a_day(&cron), expected, "{text}");
         }
     }
 
