@@ -62,6 +62,15 @@ def test_a_node_without_the_directory_reads_no_file(database):
         assert refusal(session, "CREATE TABLE t (line text); COPY t FROM 'rows'").sqlstate == "55000"
 
 
+def test_a_directory_with_the_key_of_the_store_is_not_read(start, files):
+    key = files / "key"
+    key.write_text("5a" * 32)
+    key.chmod(0o600)
+    node = start(flags=["--external-io-dir", str(files), f"--encryption-key-file={key}"])
+    with node.connect() as session:
+        assert refusal(session, "CREATE TABLE t (line text); COPY t FROM 'key'").sqlstate == "55000"
+
+
 def test_a_file_that_changes_is_not_loaded(reader, files):
     (files / "rows").write_text("1\tone\n")
     with reader.connect() as session, reader.connect() as other, concurrent.futures.ThreadPoolExecutor() as pool:

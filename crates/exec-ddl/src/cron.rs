@@ -53,7 +53,8 @@ impl Ddl<'_> {
     /// Before CREATE TRIGGER. The trigger functions of the extension run as a superuser, and on another table they would
     /// run the domain checks and casts of its columns (CR1).
     pub(super) fn protect_cron_function(&self, function: DescriptorId) -> Result<()> {
-        let is_member = self.catalog().get(function).is_some_and(|it| self.catalog().cron_of_member(it).is_some());
+        let is_member =
+            self.catalog().get(function).is_some_and(|it| self.catalog().cron_of_member(it).is_some());
         if is_member && !self.rights().user.unrestricted {
             return Err(denied("must be superuser to use a function of pg_cron in a trigger".to_owned()));
         }

@@ -133,6 +133,11 @@ pub fn entry_of_data_dir(dir: &Path, data_dir: &Path) -> Option<PathBuf> {
     Some(dir.strip_prefix(real_path(data_dir).ok()?).ok()?.iter().next()?.into())
 }
 
+/// Whether a path is this folder or lies below it, after links are followed.
+pub fn is_within(path: &Path, folder: &Path) -> bool {
+    matches!((real_path(path), real_path(folder)), (Ok(path), Ok(folder)) if path.starts_with(&folder))
+}
+
 /// The absolute path without links and `..`. It need not exist.
 fn real_path(path: &Path) -> io::Result<PathBuf> {
     let mut real = PathBuf::new();

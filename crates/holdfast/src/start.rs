@@ -82,6 +82,7 @@ struct NodeSettings {
     audit_store: Option<String>,
     secrets: Option<Source>,
     external_io_dir: Option<PathBuf>,
+    external_io_has_secrets: bool,
     allowed_destinations: Option<Destinations>,
     outbound_proxy: Option<Proxy>,
     encryption: Encryption,
@@ -139,6 +140,8 @@ impl NodeSettings {
         let external_io_dir = options.external_io_dir.as_deref();
         let external_io_dir =
             external_io_dir.map(|dir| external_io::check_dir(dir, &data_dir)).transpose()?;
+        let external_io_has_secrets =
+            external_io_dir.as_deref().is_some_and(|dir| exposes_secrets(dir, options, secrets.as_ref()));
         let allowed_destinations =
             external_io::destinations("allowed-destinations", options.allowed_destinations.as_deref())?;
         let outbound_proxy =
@@ -205,6 +208,7 @@ impl NodeSettings {
             secrets,
             encryption: Encryption::of(options)?,
             external_io_dir,
+            external_io_has_secrets,
             allowed_destinations,
             outbound_proxy,
             bootstrap_expect: options.bootstrap_expect,
@@ -252,6 +256,15 @@ fn check_paths(options: &StartOptions, data_dir: &Path) -> Result<()> {
     ];
     let mut given = paths.into_iter().filter_map(|(option, path)| Some((option, path.as_ref()?)));
     given.try_for_each(|(option, path)| external_io::check_not_temporary(option, path, data_dir))
+}
+
+/// Whether COPY could read a key or a secret below `--external-io-dir`. Such a node still starts, as it did in 0.5.
+fn exposes_secrets(dir: &Path, options: &StartOptions, secrets: Option<&Source>) -> bool {
+    let files =
+        [&options.certs_dir, &options.config, &options.encryption_key_file, &options.old_encryption_key_file];
+    let secrets = secrets.map(crate::secrets::path_of);
+    files.into_iter().flatten().any(|path| external_io::is_within(path, dir))
+        || secrets.is_some_and(|path| external_io::is_within(path, dir) || external_io::is_within(dir, path))
 }
 
 fn check_audit_store(url: &str, has_secrets: bool, data_dir: &Path) -> Result<()> {
@@ -531,6 +544,7 @@ async fn config(
         audit_store,
         secrets: secrets.for_sql(),
         external_io_dir: settings.external_io_dir.clone(),
+        external_io_has_secrets: settings.external_io_has_secrets,
         allowed_destinations: settings.allowed_destinations.clone(),
         outbound_proxy: settings.outbound_proxy.clone(),
         object_stores: Some(Arc::new(BucketStores::new(env.clone(), proxy.clone(), secrets.for_sql()))),

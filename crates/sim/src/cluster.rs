@@ -528,6 +528,7 @@ pub fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &We
         audit_store: None,
         secrets: Default::default(),
         external_io_dir: None,
+        external_io_has_secrets: false,
         allowed_destinations: None,
         outbound_proxy: None,
         object_stores: Some(Arc::new(bucket.clone())),

@@ -737,7 +737,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             metrics: self.metrics.clone(),
             config: exec::NodeConfig {
                 temp_dir: config.temp_dir.join("sql"),
-                external_io_dir: config.external_io_dir.clone(),
+                external_io_dir: config.external_io_dir.clone().filter(|_| !config.external_io_has_secrets),
                 garbage_ttl: config.gc_ttl,
                 commit_max: config.commit_deadline_max,
                 secure: config.security.is_some(),

@@ -74,6 +74,7 @@ pub async fn start(
         audit_store: None,
         secrets: Default::default(),
         external_io_dir: None,
+        external_io_has_secrets: false,
         allowed_destinations: None,
         outbound_proxy: None,
         object_stores: None,
