@@ -155,6 +155,20 @@ def test_only_the_owner_may_check(secure_node):
         assert session.execute("SELECT sqlstate FROM holdfast_check_routine('f()')").fetchall() == [("42883",)]
 
 
+def test_the_routine_of_another_role_is_checked_as_that_role(session):
+    role = f"author_{session.info.dbname}"
+    session.execute(f"""
+        CREATE ROLE {role};
+        CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS 'BEGIN CREATE TEMP TABLE t (a int); END';
+        ALTER FUNCTION f OWNER TO {role};
+        CREATE FUNCTION tell() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN RAISE WARNING '%', current_user; END$$;
+        CREATE EVENT TRIGGER tell ON ddl_command_end WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION tell()""")
+    users = []
+    session.add_notice_handler(lambda notice: users.append(notice.message_primary))
+    assert session.execute("SELECT * FROM holdfast_check_routine('f()')").fetchall() == []
+    assert users == [role]
+
+
 @pytest.mark.long
 def test_no_view_calls_it_before_cluster_version_9(start):
     with psycopg.connect(start(flags=["--hold-version", "8"]).url(), autocommit=True) as held:

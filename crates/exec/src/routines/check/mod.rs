@@ -2,7 +2,7 @@
 //!
 //! This file chooses the calls to check: one for most routines, and one for each kind of table for a trigger function.
 //! A language walks the body, and passes each statement to a [`BodyCheck`]. Only the owner may ask, because the
-//! statements are bound with the role and the settings of the routine.
+//! statements are bound with the role of the owner and the settings of the routine.
 
 mod body;
 
@@ -40,8 +40,12 @@ pub(super) fn check_routine<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
         let [name, Datum::Oid(id)] = args.as_slice() else {
             return Err(Error::internal("a check has no routine"));
         };
-        let routine = super::call::find(&session, DescriptorId(*id))?;
+        let mut routine = super::call::find(&session, DescriptorId(*id))?;
         session.rights.require_owner(routine.id)?;
+        // Partition bounds and event triggers do run, and the owner has chosen the bounds and the search path.
+        if routine.owner != session.rights.user.role.name {
+            Arc::make_mut(&mut routine).security_definer = true;
+        }
         let mut rows = Vec::new();
         // A standard body was bound when it was created, and keeps what it needs from being dropped.
         if !routine.has_standard_body && routine.aggregate.is_none() {
