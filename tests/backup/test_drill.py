@@ -297,7 +297,7 @@ def test_cr5_scheduled_sql_runs_only_at_the_primary_and_waits_after_a_failover(s
         return len(site.sql("SELECT FROM ticks"))
 
     def runs(site):
-        return site.nodes[0].metrics()['holdfast_cron_runs_total{status="succeeded"}']
+        return site.nodes[0].metrics()['holdfast_cron_runs_total{outcome="succeeded"}']
 
     sites.primary.sql("""CREATE EXTENSION pg_cron; CREATE TABLE ticks (at timestamptz DEFAULT now());
                          SELECT cron.schedule('1 seconds', 'INSERT INTO ticks DEFAULT VALUES')""")

@@ -153,7 +153,7 @@ def test_a_job_of_each_second_keeps_few_records(fresh_node):
         db.execute("SET CLUSTER SETTING cron.max_run_details = 10")
         db.execute("CREATE EXTENSION pg_cron")
         each_second(db, "SELECT")
-        eventually(lambda: fresh_node.metrics()['holdfast_cron_runs_total{status="succeeded"}'] >= 15, interval=0.5)
+        eventually(lambda: fresh_node.metrics()['holdfast_cron_runs_total{outcome="succeeded"}'] >= 15, interval=0.5)
         assert 10 <= one(db, "SELECT count(*) FROM cron.job_run_details") <= 11
         assert one(db, "SELECT count(*) FROM holdfast_jobs WHERE kind = 'scheduled sql'") <= 3
 
@@ -245,7 +245,7 @@ def test_cr3_no_second_has_two_rows_while_the_node_of_the_job_is_killed(cluster)
     for _ in range(3):
         [(number,)] = nodes[0].sql(LAUNCHERS)
         [lost] = [node for node in nodes if node.id == number]
-        assert lost.metrics()['holdfast_cron_runs_total{status="succeeded"}'] > 0
+        assert lost.metrics()['holdfast_cron_runs_total{outcome="succeeded"}'] > 0
         lost.kill()
         await_rows(next(node for node in nodes if node is not lost))
         lost.start()

@@ -45,7 +45,7 @@ impl Service {
     /// Makes the service. The caller runs its [kinds](Service::add_kinds).
     pub fn new(node: Arc<exec::Node>, gateway: Arc<Gateway>) -> Arc<Service> {
         let help = "Runs of the jobs of pg_cron that have ended at this node.";
-        let runs = |status| node.metrics.counter("cron_runs_total", &[("status", status)], help);
+        let runs = |status| node.metrics.counter("cron_runs_total", &[("outcome", status)], help);
         let (succeeded, failed) = (runs("succeeded"), runs("failed"));
         Arc::new(Service { node, gateway, succeeded, failed })
     }
