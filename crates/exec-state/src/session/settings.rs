@@ -1109,7 +1109,8 @@ mod tests {
     fn a_setting_that_the_last_release_lacks_names_its_first_version() {
         let all = definitions().iter().copied().chain(without_effect::OBSOLETE);
         let released = all.filter(|d| d.first_version == Version::OLDEST).count();
-        assert_eq!(released, 304, "add `.since(VERSION)` to the definition of a new setting");
+        // `pg_settings` of 0.5.0 has 300 names, and leaves out the obsolete ones.
+        assert_eq!(released, 300 + without_effect::OBSOLETE.len(), "add `.since(VERSION)` to the definition of a new setting");
     }
 
     #[test]

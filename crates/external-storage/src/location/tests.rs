@@ -53,7 +53,7 @@ fn wrong_parameters_are_named() {
     for (query, why) in [
         ("ASSUME_ROLE=x", "unknown parameter ASSUME_ROLE"),
         ("AUTH=implicit", "AUTH=implicit takes no keys"),
-        ("AUTH=x", "AUTH must be specified or implicit"),
+        ("AUTH=x", "AUTH must be specified or implicit, or secret:NAME"),
         ("AWS_REGION=a&AWS_REGION=b", "AWS_REGION is given twice"),
         ("AWS_REGION=a/b", "the value of AWS_REGION is invalid"),
         ("AWS_USE_PATH_STYLE=yes", "AWS_USE_PATH_STYLE must be true or false"),
