@@ -36,6 +36,8 @@ UNEQUAL_COLUMNS = {
     r".*\.(\w*pid|\w*_port|virtualxid|virtualtransaction|transactionid|backend_xid|backend_xmin)": "ids of sessions and transactions",
     r".*\.pg_\w+_size": "PostgreSQL shows sizes to all roles too",
     r"pg_stat_database\.(xact_commit|blks_hit)": "they count how often the test has polled",
+    r"pg_stat(_database|io_\w+)\.\w*blks_read|.*\.pg_stat_get_blocks_fetched":
+        "they depend on when the engine has written its files, and PostgreSQL shows them to all roles too",
     r"holdfast_statement_history\.(calls|errors|rows|rows_read|round_trips|retries)": "they depend on where an interval ends",
     r"holdfast_session_history\.(state|wait_event\w*)": "they depend on the moment of the sample",
     r".*\.(random|random_normal|gen_random_uuid|uuidv[47]|pg_control_system)": "random values",

@@ -1110,7 +1110,11 @@ mod tests {
         let all = definitions().iter().copied().chain(without_effect::OBSOLETE);
         let released = all.filter(|d| d.first_version == Version::OLDEST).count();
         // `pg_settings` of 0.5.0 has 300 names, and leaves out the obsolete ones.
-        assert_eq!(released, 300 + without_effect::OBSOLETE.len(), "add `.since(VERSION)` to the definition of a new setting");
+        assert_eq!(
+            released,
+            300 + without_effect::OBSOLETE.len(),
+            "add `.since(VERSION)` to the definition of a new setting"
+        );
     }
 
     #[test]
