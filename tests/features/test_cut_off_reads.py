@@ -173,9 +173,9 @@ def test_a_node_whose_requests_are_relayed_checks_logins_in_the_present(cluster)
             if other is not relay:
                 nodes.network.cut(inside, other)
                 nodes.network.cut(other, inside)
-        eventually(lambda: Client(relay, None).ask(f"CREATE TABLE IF NOT EXISTS t{number} ()") == [], interval=0.3)
+        eventually(lambda number=number, relay=relay: Client(relay, None).ask(f"CREATE TABLE IF NOT EXISTS t{number} ()") == [], interval=0.3)
         time.sleep(3)  # By then the node has closed its silent connections.
-        eventually(lambda: Client(inside, None).ask(f"TABLE t{number}") == [], interval=0.3)
+        eventually(lambda number=number: Client(inside, None).ask(f"TABLE t{number}") == [], interval=0.3)
         relay.sql(f"CREATE ROLE clerk{number} LOGIN")
         inside.connect(user=f"clerk{number}")
         nodes.network.heal()
