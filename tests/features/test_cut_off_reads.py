@@ -157,6 +157,8 @@ def test_co6_an_idle_node_that_is_cut_off_knows_what_was_revoked_before(cluster)
     nodes.network.isolate(idle)
     with pytest.raises(psycopg.OperationalError, match="not permitted to log in"):
         idle.connect(user="former")
+    # While its leases last, the node rightly reads the present. This commit waits for their end.
+    writer.sql("UPDATE account SET balance = 0")
     clerk = Client(idle, None, user="clerk")
     assert clerk.stale(TOTAL) == [(300, 3)]
     assert clerk.stale(PRICE).startswith("42501")
