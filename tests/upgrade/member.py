@@ -8,6 +8,9 @@ import psycopg
 
 from harness import Node, eventually
 
+# The cluster version of the new binary.
+NEW_VERSION = 9
+
 
 def wait(what: str, condition: Callable[[], object], seconds: float = 120) -> None:
     eventually(condition, seconds, what, interval=0.2)
@@ -52,6 +55,9 @@ class Member:
 
     def metrics(self) -> str:
         return self.node.get("/metrics")
+
+    def has_new_version(self) -> bool:
+        return f"holdfast_cluster_version {NEW_VERSION}\n" in self.metrics()
 
     def is_ready(self) -> bool:
         try:

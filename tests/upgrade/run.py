@@ -6,7 +6,7 @@ import pathlib
 import re
 import shutil
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import psycopg
 
@@ -16,17 +16,17 @@ from streams.database import Database
 from streams.sinks import Webhook, serving
 
 from .activities import Activity, Backups, Changefeed, Expiry, Replication
+from .features import Features
+from .formats import Formats
 from .indexes import Indexes
 from .member import Member, wait
 from .migrations import Migrations
-from .regions import REGIONS, Regions
+from .regions import Regions
 from .tickets import Tickets
 from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
 from .views import Views
 
-# The cluster version of the new binary.
-NEW_VERSION = 9
-# The oldest one at which it runs. An older cluster is upgraded by a full stop.
+# The oldest cluster version at which the new binary runs. An older cluster is upgraded by a full stop.
 OLDEST_VERSION = 8
 # A statement that needs the new version.
 FEATURE = "CREATE TABLE checked (a int CHECK (tableoid <> 0))"
@@ -62,14 +62,16 @@ class Run:
         self.clients = [Client(node, number) for number, node in enumerate(self.members)]
         self.database = Database([member.node for member in self.members], "holdfast")
         self.external = nodes.folder / "external"
+        self.secrets = nodes.folder / "secrets"
         self.activities: list[Activity] = []
         self.migrations: Migrations | None = None
 
-    def create(self, cleanup: contextlib.ExitStack) -> None:
-        for node, region in zip(self.members, REGIONS):
-            # A release without backups or localities ignores the variable, but would refuse the flag.
-            node.node.env["HOLDFAST_LOCALITY"] = f"region={region},zone={region}-a"
+    def create(self, regions: Sequence[str]) -> None:
+        for node, region in zip(self.members, regions):
+            # A release without backups, localities or secrets ignores the variable, but would refuse the flag.
+            node.node.env["HOLDFAST_LOCALITY"] = f"region={region},zone={region}-{node.node.number}"
             node.node.env["HOLDFAST_EXTERNAL_IO_DIR"] = str(self.external)
+            node.node.env["HOLDFAST_SECRETS"] = str(self.secrets)
             # The session of a schema change holds up its node for this long.
             node.node.env["HOLDFAST_DRAIN_TIMEOUT"] = "5s"
             node.start(self.old)
@@ -79,6 +81,8 @@ class Run:
             self.old_version = int(found[1])
         self.database.run(f"{SCHEMA}; INSERT INTO account SELECT i, 0 FROM generate_series(0, {ACCOUNTS - 1}) i")
         self.database.run(SPLIT)
+
+    def begin_old_features(self, cleanup: contextlib.ExitStack) -> None:
         if self.old_version >= OLDEST_VERSION:
             self.migrations = Migrations(self.database, self.members)
             self.activities = [
@@ -92,6 +96,13 @@ class Run:
             ]
         if self.old_version >= COMPATIBILITY_VERSION:
             self.activities += [Tickets(self.database, self.members), Views(self.database, self.members, self.old_version)]
+        self.start_clients()
+
+    def begin_new_features(self) -> None:
+        self.activities = [Formats(self.database, self.members, self.new), Features(self.database, self.members, self.new, self.external, self.secrets)]
+        self.start_clients()
+
+    def start_clients(self) -> None:
         for client in self.clients:
             client.start()
         print("beside the transfers:", ", ".join(type(activity).__name__.lower() for activity in self.activities) or "nothing", flush=True)
@@ -172,7 +183,7 @@ class Run:
         third.node.connect(user="tuned").close()
 
     def has_new_version(self) -> bool:
-        return all(f"holdfast_cluster_version {NEW_VERSION}\n" in node.metrics() for node in self.members)
+        return all(node.has_new_version() for node in self.members)
 
     def replace_within_version(self) -> None:
         """Both binaries have the same cluster version, so each node can go back at any time."""
@@ -197,6 +208,7 @@ class Run:
         with self.migrating(2):
             for number in (2, 1, 0):
                 self.replace(number, self.old)
+        self.check_way_back()
         self.replace(0, self.new)
         self.replace(1, self.new)
         # The leaderships go to the new nodes, so that one of them plans while the third node is old.
@@ -214,6 +226,14 @@ class Run:
             self.serves(third, "the cluster has the new version")
         wait("a Raft group with several ranges", lambda: self.largest_raft_group() > 1)
         self.serves(first, "ranges of the old binary share a Raft group")
+
+    def check_way_back(self) -> None:
+        """All nodes run the old binary again. It must find all rows and index entries, also those of the new one."""
+        acknowledged = self.acknowledged()
+        for node in self.members:
+            assert check_books(Database([node.node], "holdfast")) >= acknowledged, "transfers were lost on the way back"
+        self.check_replicas(self.old)
+        print(f"the old binary has all {len(acknowledged)} acknowledged transfers, and its check finds no difference", flush=True)
 
     def upgrade_by_full_stop(self) -> None:
         first, second, third = self.members
@@ -299,13 +319,19 @@ class Run:
         member.wait_until_ready()
         self.serves(member, "the old binary was kept out")
 
+    def acknowledged(self) -> set[int]:
+        return {id for client in self.clients for id in list(client.acknowledged)}
+
+    def check_replicas(self, binary: str) -> None:
+        status, said = holdfast("debug", "check", "--rpc-addr", self.members[0].node.rpc_addr, binary=binary)
+        assert status == 0, said
+
     def check(self) -> None:
         self.stop_clients()
         for activity in self.activities:
             activity.finish()
-        status, said = holdfast("debug", "check", "--rpc-addr", self.members[0].node.rpc_addr, binary=self.new)
-        assert status == 0, said
-        acknowledged = {id for client in self.clients for id in client.acknowledged}
+        self.check_replicas(self.new)
+        acknowledged = self.acknowledged()
         for node in self.members:
             assert check_books(Database([node.node], "holdfast")) == acknowledged, "other transfers are stored than were acknowledged"
             # "malformed" is part of the warnings of both binaries about a message that they cannot decode.
