@@ -10,32 +10,36 @@ import time
 from collections.abc import Callable
 
 from chaos import fates
-from harness import Cluster, holdfast
+from harness import Cluster, Node, holdfast
 from harness.postgres import temporary_postgres
 from streams.bank import Bank, Teller
 from streams.database import Database
 from streams.sinks import Webhook
 
-from . import groups, tpcc
+from . import groups, readers, tpcc
 from .backups import Backups
+from .documents import Documents
 from .expiry import Tokens
 from .feed import Feed
-from .histories import Histories
-from .journal import Journal, Plan
+from .histories import NODE_GAP_MAX, Histories
+from .journal import NODES, STANDBY, Journal, Plan
 from .limits import LimitedRole
 from .migrations import Migrations
-from .quantities import TRANSACTION_BYTES
+from .quantities import LAG_SECONDS_MAX, TRANSACTION_BYTES
 from .records import Records
-from .samples import Jobs, sample_node
+from .reports import Reports
+from .samples import JOB_SECONDS_MAX, Jobs, sample_node
 from .scheduled import Ticks
+from .standby import Standby
 from .subscriber import Subscriber
 from .tasks import NotYet, Task, Tasks
+from .vectors import Vectors
 
 SAMPLE_SECONDS = 15
 # The further time of a check that reads all rows, for each transaction of the run.
 CHECK_SECONDS_OF_TRANSACTION = 0.001
-# The rows of TPC-C are at three nodes, in up to four chains of backups, at the subscriber and in a restored cluster.
-COPIES = 9
+# The rows of TPC-C are at three nodes, in up to four chains of backups, at the subscriber, at the standby and in a restored cluster.
+COPIES = 10
 # For old versions, logs and temporary files.
 OTHER_BYTES = 3 << 30
 
@@ -43,13 +47,16 @@ OTHER_BYTES = 3 << 30
 class Activities:
     """Loads the data and starts the clients. `stack` ends their processes."""
 
-    def __init__(self, stack: contextlib.ExitStack, plan: Plan, journal: Journal, cluster: Cluster, webhook: Webhook, external: pathlib.Path) -> None:
+    def __init__(self, stack: contextlib.ExitStack, plan: Plan, journal: Journal, cluster: Cluster, standby_node: Node, webhook: Webhook,
+                 external: pathlib.Path) -> None:
         self.cluster = cluster
         self.gateways = itertools.cycle(cluster)
         database = Database(cluster.nodes, "holdfast")
         tpcc.init(plan.binary, cluster[0].url(), plan.warehouses)
         groups.split(database)
-        self.ticks = Ticks(database)
+        self.ticks = Ticks(database, journal)
+        pages, reports = readers.Readers(database), Reports(database, journal)
+        documents, vectors = Documents(database, journal), Vectors(database, journal)
         limited, self.records = LimitedRole(database, journal), Records(cluster, journal)
         for statement in fates.TABLES:
             database.run(statement)
@@ -58,6 +65,7 @@ class Activities:
         stack.callback(shutil.copy, postgres.log, cluster.folder / "postgres.log")
         self.subscriber = Subscriber(database, postgres)
         backups, feed = Backups(database, external), Feed(database, webhook)
+        standby = Standby(database, standby_node, journal, JOB_SECONDS_MAX * plan.patience)
 
         # Without joins the capacity would be too low.
         groups.gather(database, cluster[0])
@@ -87,6 +95,14 @@ class Activities:
             Task("transfers", Teller(bank, 1).transact, pause=1, within=60),
             Task("row TTL", self.tokens.step, pause=7, within=60),
             Task("scheduled SQL", self.ticks.step, pause=11, within=60),
+            Task("editor", pages.edit, pause=readers.EDIT_PAUSE, within=60),
+            # A fault at the end of a step loses it.
+            *(Task(f"reader at node {node.number}", functools.partial(pages.read, node, self.tasks), pause=1,
+                   within=NODE_GAP_MAX + 2 * readers.STEP_SECONDS) for node in cluster),
+            Task("reports", reports.step, pause=13, within=60),
+            Task("large values", documents.step, pause=3.7, within=60),
+            Task("size of the large values", documents.check_size, pause=53),
+            Task("vector index", vectors.step, pause=7.3, within=60),
             # A migration is too short to meet a fault by chance, so it begins just before one.
             Task("migrations", self.alone(migrations.step), pause=plan.every, within=300 + reading, phase=plan.every / 2),
             # The pause after a failed join grows to five minutes. At a low rate nothing joins, and the run then lacks that evidence.
@@ -96,12 +112,14 @@ class Activities:
             Task("recorded history", self.records.check_statements, pause=97),
             Task("subscriber's progress", self.subscriber.check_flow, pause=23),
             Task("sample of clients", self.tasks.sample, SAMPLE_SECONDS),
-            *(Task(f"sample of node {node.number}", functools.partial(sample_node, journal, node), SAMPLE_SECONDS) for node in cluster),
+            *(Task(f"sample of {source}", functools.partial(sample_node, journal, source, node), SAMPLE_SECONDS)
+              for source, node in zip([*NODES, STANDBY], [*cluster, standby_node])),
         ]
         # These also run at the end.
         self.checks = [
             Task("jobs", Jobs(self.tasks, cluster, external).check, pause=29),
             Task("changefeed's rows", feed.check, pause=47),
+            Task("standby", standby.check, pause=59, within=LAG_SECONDS_MAX),
             Task("schema", migrations.check, pause=110),
             Task("bank's books", bank.check, pause=190),
             Task("TPC-C's conditions", self.alone(lambda: tpcc.check(plan.binary, next(self.gateways).url())), pause=410,
@@ -110,7 +128,8 @@ class Activities:
             Task("restore", backups.check_restore, pause=850, within=600 + reading, is_long=True),
             Task("replicas and indexes", self.alone(self.check_replicas), pause=1030, within=600 + reading, is_long=True),
         ]
-        self.last_check = Task("subscriber's rows", self.subscriber.check_rows, 0, within=300 + reading)
+        self.last_checks = [Task("subscriber's rows", self.subscriber.check_rows, 0, within=300 + reading),
+                            Task("standby's rows", standby.check_rows, 0, within=300 + reading)]
         for task in work + self.checks:
             self.tasks.repeat(task)
 
@@ -121,7 +140,7 @@ class Activities:
         self.terminals.close()
         self.tasks.finish()
         for task in [Task("histories", self.histories.finish, 0), Task("row TTL", self.tokens.pause, 0), Task("scheduled SQL", self.ticks.pause, 0),
-                     *self.checks, self.last_check]:
+                     *self.checks, *self.last_checks]:
             self.tasks.once(task)
 
     def alone(self, step: Callable[[], object]) -> Callable[[], None]:

@@ -1,4 +1,4 @@
-"""Continuous backup, and restores of it into a new cluster."""
+"""Continuous backup, and restores of it into a new cluster. The standby follows it too."""
 
 import pathlib
 import random
@@ -12,8 +12,10 @@ from .tasks import NotYet
 
 FULL_EVERY_SECONDS = 300
 PASSPHRASE = "encryption_passphrase = 'soak'"
+# The same folder, for a cluster of one node.
+PLACE_OF_SINGLE_NODE = "nodelocal://1/backups"
 SCHEDULE = f"""
-    CREATE SCHEDULE continuous FOR BACKUP INTO '{{place}}' WITH revision_history, {PASSPHRASE}
+    CREATE SCHEDULE continuous FOR BACKUP INTO '{{place}}' WITH revision_history, standby, {PASSPHRASE}
     RECURRING '@every 10s' FULL BACKUP '@every {FULL_EVERY_SECONDS}s' WITH SCHEDULE OPTIONS retention = '10 minutes'"""
 
 
@@ -33,5 +35,5 @@ class Backups:
         # Retention keeps this chain for ten more minutes at least, and garbage collection the moment.
         wanted = digests(self.database, moment)
         with cluster(1, binary=self.database.servers[0].binary, flags=[f"--external-io-dir={self.external}"]) as spare:
-            spare[0].sql(f"RESTORE FROM '{chain['path']}' IN 'nodelocal://1/backups' AS OF SYSTEM TIME {moment} WITH {PASSPHRASE}")
+            spare[0].sql(f"RESTORE FROM '{chain['path']}' IN '{PLACE_OF_SINGLE_NODE}' AS OF SYSTEM TIME {moment} WITH {PASSPHRASE}")
             assert_equal(wanted, digests(Database(spare.nodes, "holdfast")))

@@ -13,8 +13,11 @@ FILE = "journal.jsonl"
 NODES = ["node 1", "node 2", "node 3"]
 # The node that is never restarted.
 SURVIVOR = NODES[0]
+STANDBY = "standby"
 # What a run must have seen at least once.
-EVIDENCE = ["hung disk", "full disk", "join", "leave", "limits", "history of statements", "history of events"]
+EVIDENCE = ["hung disk", "full disk", "join", "leave", "limits", "history of statements", "history of events", "replica lease",
+            "report at a follower", "full cache of columns", "large values apart", "large values removed", "vector search", "scheduled SQL",
+            "standby's own check", "standby's rows"]
 
 # Seconds since the start of the load, and a value.
 Series = list[tuple[float, float]]

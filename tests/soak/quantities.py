@@ -5,8 +5,9 @@ import dataclasses
 import itertools
 from collections.abc import Sequence
 
+from . import documents, reports, vectors
 from .backups import FULL_EVERY_SECONDS
-from .journal import NODES, SURVIVOR, Recording, Series
+from .journal import NODES, STANDBY, SURVIVOR, Recording, Series
 from .records import HISTORY_BYTES
 
 MIB = 1 << 20
@@ -14,6 +15,8 @@ MIB = 1 << 20
 SETTLED, DISK_SETTLED = 15 * 60, 35 * 60
 # The rows that an average transaction of TPC-C adds, with a share of the bank's history.
 TRANSACTION_BYTES = 700
+# The tables whose size stays the same. They must not raise the growth that is allowed as a share of the data.
+FIXED_BYTES = documents.LIVE_BYTES + reports.LIVE_BYTES + vectors.LIVE_BYTES
 # Table files are cut at the size of a memtable, and those of backups at 16 MiB. On average they have more than half of that.
 TABLE_FILE_BYTES, BACKUP_FILE_BYTES = 2 * MIB, 8 * MIB
 # A sixteenth of this is for changed keys. TPC-C lists 3 kB for each transaction, so a minute at 150 a second fits.
@@ -23,6 +26,8 @@ QUERY_BYTES = 800 * MIB
 REPLICA_LOG_BYTES = 16 * MIB
 # It keeps more while a node is away, and for 30 s after its return (CU4). So the smallest size in this time is judged.
 LOG_KEPT_SECONDS = 120
+# Of a backup, a changefeed, the subscriber and the standby.
+LAG_SECONDS_MAX = 180
 
 
 @dataclasses.dataclass(frozen=True)
@@ -75,10 +80,15 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
         """In MiB, without the changed keys, which come and go with the leases."""
         return {node: minus(line, series[node]["export_changed_keys_bytes"], 1 / MIB) for node, line in each(name, MIB).items()}
 
+    def heap(node: str) -> Series:
+        """In MiB, without the changed keys and the cached columns, which writes remove. Both have ceilings."""
+        bounded = total([series[node]["export_changed_keys_bytes"], series[node]["storage_stripes_bytes"]])
+        return [(at, value / MIB) for at, value in minus(series[node]["memory_heap_bytes"], bounded, 1)]
+
     def of_process(slack: float, share: float = 0.1) -> Level:
         return Level(slack, share, only=[SURVIVOR])
 
-    delay = Ceiling(180 * plan.patience)
+    delay = Ceiling(LAG_SECONDS_MAX * plan.patience)
     return {
         "Clients": [
             Quantity("Transactions a second", {name: rate(done[name]) for name in ("TPC-C", "writes", "transfers")}),
@@ -88,7 +98,9 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
         "Processes": [
             Quantity("Resident memory, MiB", memory("process_resident_memory_bytes"), of_process(16)),
             Quantity("Peak memory, MiB", each("peak_bytes", MIB), Ceiling(plan.memory_mib)),
-            Quantity("Heap without RocksDB, MiB", memory("memory_heap_bytes"), of_process(8)),
+            Quantity("Heap without RocksDB, MiB", {node: heap(node) for node in NODES}, of_process(8)),
+            Quantity("Heap of the standby, MiB", {STANDBY: heap(STANDBY)}, Level(8, 0.1)),
+            Quantity("Cached columns, MiB", each("storage_stripes_bytes", MIB), Ceiling(reports.STRIPES_BYTES / MIB)),
             Quantity("Changed keys, MiB", each("export_changed_keys_bytes", MIB), Ceiling(QUERY_BYTES / 16 / MIB + 1)),
             Quantity("Memory of statements, MiB", each("memory_reserved_bytes", MIB), of_process(4)),
             Quantity("File descriptors without table files", each("other_descriptors"), of_process(20)),
@@ -102,7 +114,8 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
         "Disk": [
             Quantity("Data, MiB", each("data_bytes", MIB)),
             Quantity("Data without new rows, MiB",
-                     {node: minus(line, done["TPC-C"], TRANSACTION_BYTES / MIB) for node, line in each("data_bytes", MIB).items()},
+                     {node: [(at, size - FIXED_BYTES / MIB) for at, size in minus(line, done["TPC-C"], TRANSACTION_BYTES / MIB)]
+                      for node, line in each("data_bytes", MIB).items()},
                      Level(8, 0.15, after=DISK_SETTLED)),
             Quantity("Raft log of an average replica, MiB",
                      {node: lowest([(at, size / max(1, value_at(series[node]["range_replicas"], at))) for at, size in line], LOG_KEPT_SECONDS)
@@ -132,6 +145,7 @@ def quantities(recording: Recording) -> dict[str, list[Quantity]]:
             Quantity("Lag of the changefeed, s", each("changefeed_lag_seconds"), delay),
             Quantity("Lag of the subscriber's slot, s",
                      {"cluster": sorted(itertools.chain(*each('replication_slot_lag_seconds{slot="soak"}').values()))}, delay),
+            Quantity("Lag of the standby, s", {STANDBY: series[STANDBY]["standby_lag_seconds"]}, delay),
             Quantity("Age of the oldest protection, s", each("jobs_protected_age_seconds"), Ceiling(600 * plan.patience)),
             Quantity("Online migrations", {"cluster": cluster["online_migrations"]}, Progress()),
             # The record of a full backup stays for two weeks.

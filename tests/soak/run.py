@@ -17,16 +17,16 @@ from .faults import Faults
 from .journal import Journal, Plan, read
 from .quantities import QUERY_BYTES
 from .records import HISTORY_BYTES
+from .reports import CACHE_BYTES
 from .verdict import judge
 
 FLAGS = [
     "--gc-ttl=10min",
     # Large buffers would take hours to fill, and hide a leak meanwhile.
-    f"--cache-bytes={16 << 20}",
+    f"--cache-bytes={CACHE_BYTES}",
     f"--memtable-bytes={4 << 20}",
     f"--memory-bytes={QUERY_BYTES}",
     f"--history-bytes={HISTORY_BYTES}",
-    "--data-key-lifetime=20min",
 ]
 
 
@@ -38,10 +38,12 @@ def run(folder: pathlib.Path, plan: Plan) -> None:
     with contextlib.ExitStack() as stack:
         webhook = stack.enter_context(serving(Webhook()))
         cluster = stack.enter_context(new_cluster(folder, plan, [f"--external-io-dir={external}", f"--allowed-destinations=127.0.0.1:{webhook.port}"]))
+        standby = stack.enter_context(new_standby(folder / "standby", plan, external))
         try:
             cluster.start()
+            standby.start()
             cluster.await_replicas(120 * plan.patience)
-            activities = Activities(stack, plan, journal, cluster, webhook, external)
+            activities = Activities(stack, plan, journal, cluster, standby[0], webhook, external)
             strike(cluster, plan, journal, activities)
             activities.finish()
             revive(cluster, journal)
@@ -50,12 +52,12 @@ def run(folder: pathlib.Path, plan: Plan) -> None:
             journal.event("note", "interrupted")
         except Exception:  # noqa: BLE001 - the run still gets its bundle and its page
             journal.found(f"the run cannot go on: {traceback.format_exc()}")
-        journal.found(*cluster.take_bugs())
+        journal.found(*cluster.take_bugs(), *standby.take_bugs())
         if has_failed := judge(read(folder)).result == "fail":
             take_bundle(cluster, journal, "bundle-end.tar.gz")
         journal.close()
     if not has_failed:
-        for data in [external, *(node.directory for node in cluster)]:
+        for data in [external, *(node.directory for node in [*cluster, *standby])]:
             shutil.rmtree(data, ignore_errors=True)
 
 
@@ -65,9 +67,14 @@ def new_cluster(folder: pathlib.Path, plan: Plan, flags: list[str]) -> Cluster:
     key = folder / "store.key"
     key.touch(0o600)
     key.write_text(secrets.token_hex(32))
-    flags = [*FLAGS, *flags, f"--encryption-key-file={key}", f"--process-bytes={plan.memory_mib << 20}"]
+    flags = [*FLAGS, *flags, f"--encryption-key-file={key}", "--data-key-lifetime=20min", f"--process-bytes={plan.memory_mib << 20}"]
     return Cluster(3, folder=folder, binary=plan.binary, flags=flags, certs=certs, partitions=True, disks=True, fixed_ports=True,
                    localities=[f"zone={name}" for name in "abc"], start=False)
+
+
+def new_standby(folder: pathlib.Path, plan: Plan, external: pathlib.Path) -> Cluster:
+    folder.mkdir()
+    return Cluster(1, folder=folder, binary=plan.binary, flags=[*FLAGS, f"--external-io-dir={external}"], start=False)
 
 
 def strike(cluster: Cluster, plan: Plan, journal: Journal, activities: Activities) -> None:

@@ -19,7 +19,14 @@ JOB_SECONDS_MAX = 300
 ROLLBACK_CAUSES = ["the session of the schema change is gone", "disk full", "could not write"]
 
 
-def sample_node(journal: Journal, node: Node) -> None:
+def metric(node: Node, name: str) -> float:
+    try:
+        return node.metrics()[name]
+    except (OSError, http.client.HTTPException) as error:
+        raise NotYet(error) from None
+
+
+def sample_node(journal: Journal, source: str, node: Node) -> None:
     """Keeps all metrics but the buckets of histograms, because any of them may explain a finding."""
     try:
         if not node.ready.is_set():
@@ -37,7 +44,7 @@ def sample_node(journal: Journal, node: Node) -> None:
     tables = sum(path.suffix == ".sst" for path in sizes)
     values |= {"peak_bytes": int(peak[1]) << 10, "data_bytes": sum(sizes.values()) - log_bytes, "log_bytes": log_bytes,
                "table_files": tables, "other_files": len(sizes) - tables, "other_descriptors": descriptors}
-    journal.sample(f"node {node.number}", values)
+    journal.sample(source, values)
 
 
 def count_descriptors(node: Node) -> int:

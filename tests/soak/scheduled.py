@@ -3,20 +3,23 @@
 from chaos.verdict import some
 from streams.database import Database
 
+from .journal import Journal
 from .tasks import NotYet
 
 SETUP = """
     CREATE EXTENSION pg_cron; CREATE TABLE ticks (at timestamptz PRIMARY KEY DEFAULT now());
     SELECT cron.schedule('tick', '1 seconds', 'INSERT INTO ticks DEFAULT VALUES');
     SELECT cron.schedule('clean', '* * * * *', $$DELETE FROM ticks WHERE at < now() - interval '10 minutes'$$)"""
+DATABASE = "scheduled"
 RUNS_KEPT = 100
 
 
 class Ticks:
-    def __init__(self, database: Database) -> None:
-        database.run("CREATE DATABASE scheduled")
+    def __init__(self, database: Database, journal: Journal) -> None:
+        self.journal = journal
+        database.run(f"CREATE DATABASE {DATABASE}")
         database.run(f"SET CLUSTER SETTING cron.max_run_details = {RUNS_KEPT}")
-        self.database = Database(database.servers, "scheduled")
+        self.database = Database(database.servers, DATABASE)
         self.database.run(SETUP)
         self.newest: object = None
 
@@ -30,6 +33,7 @@ class Ticks:
         if newest == self.newest:
             raise NotYet("the job has added no row")
         self.newest = newest
+        self.journal.seen("scheduled SQL", f"the job has added a row at {newest}")
 
     def pause(self) -> None:
         self.database.run("SELECT cron.unschedule(jobid) FROM cron.job")

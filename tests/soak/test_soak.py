@@ -26,7 +26,9 @@ def test_a_short_run_finds_exactly_what_was_planted(tmp_path, monkeypatch):
     assert "subscriber's rows" in rows and "tpcc.item" in rows and "tpcc.stock" not in rows
     assert recording.series["load"]["capacity"][0][1] > 0 and recording.series["load"]["offered"][0][1] == 2
     assert recording.events["fault"] and recording.events["end"]
-    assert all(recording.series["done"][name][-1][1] for name in ("TPC-C", "writes", "transfers", "row TTL", "scheduled SQL"))
+    assert all(recording.series["done"][name][-1][1] for name in ("TPC-C", "writes", "transfers", "row TTL", "scheduled SQL", "editor",
+                                                                 "reader at node 1", "reports", "large values", "vector index"))
+    assert recording.events["standby's rows"] and recording.events["large values apart"]
     # A metric that was renamed would leave its rule without samples.
     assert all("needs" in text and "samples" not in text for text in verdict.unproven)
     assert (tmp_path / "bundle-end.tar.gz").exists()

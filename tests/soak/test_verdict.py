@@ -9,14 +9,15 @@ import pytest
 from streams.mirror import Mirror, differences
 
 from .expiry import of_tokens
-from .journal import EVIDENCE, FILE, NODES, Journal, Plan, Recording, read
+from .journal import EVIDENCE, FILE, NODES, STANDBY, Journal, Plan, Recording, read
 from .limits import check_write_rate
 from .migrations import check_state
-from .quantities import BACKUP_FILE_BYTES, MIB, TABLE_FILE_BYTES, TRANSACTION_BYTES
+from .quantities import BACKUP_FILE_BYTES, FIXED_BYTES, MIB, TABLE_FILE_BYTES, TRANSACTION_BYTES
 from .report import report
 from .samples import of_jobs
 from .tasks import NotYet, Task, Tasks
 from .verdict import judge
+from .vectors import recall
 
 PLAN = Plan("holdfast", seed=1)
 # The title of each quantity with a rule: its sample, the healthy value of that, and a rise per minute that is too much.
@@ -24,6 +25,8 @@ LEVELS = {
     "Resident memory, MiB": ("process_resident_memory_bytes", 200 * MIB, MIB / 2),
     "Peak memory, MiB": ("peak_bytes", 250 * MIB, 4 * MIB),
     "Heap without RocksDB, MiB": ("memory_heap_bytes", 40 * MIB, MIB / 5),
+    "Heap of the standby, MiB": ("memory_heap_bytes", 40 * MIB, MIB / 5),
+    "Cached columns, MiB": ("storage_stripes_bytes", 4 * MIB, MIB / 10),
     "Changed keys, MiB": ("export_changed_keys_bytes", 20 * MIB, MIB / 2),
     "Memory of statements, MiB": ("memory_reserved_bytes", 0, MIB / 10),
     "File descriptors without table files": ("other_descriptors", 80, 0.5),
@@ -45,6 +48,7 @@ LEVELS = {
     "Damaged chains of backups": ("backup_damaged_chains", 0, 0.02),
     "Lag of the changefeed, s": ("changefeed_lag_seconds", 3, 3),
     "Lag of the subscriber's slot, s": ('replication_slot_lag_seconds{slot="soak"}', 5, 3),
+    "Lag of the standby, s": ("standby_lag_seconds", 10, 3),
     "Age of the oldest protection, s": ("jobs_protected_age_seconds", 20, 60),
     "Records of scheduled jobs without full backups": ("scheduled_jobs", 20, 1),
 }
@@ -63,11 +67,13 @@ def recorded(minutes=90, rising=None, stopping=None, capacity=100):
     recording.add(0, "load", {"capacity": capacity, "cores": 1.5, "clients": 16, "offered": 55})
     for minute in range(minutes + 1):
         recording.add(minute * 60, "done", {"TPC-C": minute * 3000})
-        for source in [*NODES, "cluster"]:
+        for source in [*NODES, STANDBY, "cluster"]:
             factor = min(minute / 10, 1) * (2 if minute % 9 == 0 else 1)
-            values = {name: value * factor + rise * minute * (title == rising and source not in NODES[1:])
-                      for title, (name, value, rise) in LEVELS.items()}
-            values["data_bytes"] += minute * 3000 * TRANSACTION_BYTES
+            values = {name: value * factor for name, value, _ in LEVELS.values()}
+            if rising and source in ([STANDBY] if "standby" in rising else [NODES[0], "cluster"]):
+                name, _, rise = LEVELS[rising]
+                values[name] += rise * minute
+            values["data_bytes"] += FIXED_BYTES + minute * 3000 * TRANSACTION_BYTES
             values["table_files"] += values["data_bytes"] / TABLE_FILE_BYTES
             values["backup_bytes"] = 4 * values["data_bytes"]
             values["backup_files"] += values["backup_bytes"] / BACKUP_FILE_BYTES
@@ -98,6 +104,16 @@ def test_growth_fails(title):
     assert failed(recorded(rising=title)) == [title]
 
 
+@pytest.mark.parametrize(("mib_a_minute", "result"), [(0.1, "pass"), (0.3, "fail")])
+def test_an_hour_tells_a_leak_from_a_cache_of_columns_that_fills_late(mib_a_minute, result):
+    recording = recorded(60)
+    node = recording.series["node 1"]
+    node["storage_stripes_bytes"] = [(at, 8 * MIB * (at > 2000)) for at, _ in node["storage_stripes_bytes"]]
+    node["memory_heap_bytes"] = [(at, heap + cached + mib_a_minute * MIB * at / 60)
+                                 for (at, heap), (_, cached) in zip(node["memory_heap_bytes"], node["storage_stripes_bytes"])]
+    assert judge(recording).result == result
+
+
 @pytest.mark.parametrize(("minutes", "findings"), [(2, []), (3, ["Raft log of an average replica, MiB"])])
 def test_a_log_that_was_kept_for_an_absent_node_must_shrink_again(minutes, findings):
     recording = recorded()
@@ -120,7 +136,7 @@ def test_a_run_that_proves_too_little_does_not_pass():
 def test_a_run_that_lacks_a_fault_or_a_feature_does_not_pass(kind):
     recording = recorded()
     del recording.events[kind]
-    assert judge(recording).unproven == [f"{kind.capitalize()}: needs to be seen once"]
+    assert judge(recording).unproven == [f"{kind[0].upper()}{kind[1:]}: needs to be seen once"]
 
 
 def test_a_run_below_half_of_the_capacity_does_not_pass():
@@ -235,6 +251,14 @@ def test_tokens():
     assert of_tokens({1: 90, 2: 95, 3: 110}, {2: 95, 3: 120}, now=100, overdue_max=50) == []
     assert of_tokens({1: 110, 2: 110, 3: 10}, {2: 95, 3: 10}, now=100, overdue_max=50) == [
         "1 tokens are gone before their time: 1", "1 renewals are lost: 2", "1 expired tokens are still there: 3"]
+
+
+def test_recall():
+    exact = [(1, 0), (2, 1), (3, 2), (4, 3)]
+    assert recall(exact, exact) == 1 and recall([(1, 0), (2, 1), (4, 3), (5, 4)], exact) == 0.75
+    for wrong in (exact[:3], [*exact[1:], (5, 4)], [(1, 0), (3, 2), (2, 1), (4, 3)], [(1, 0), (9, 1), (3, 2), (4, 3)]):
+        with pytest.raises(AssertionError):
+            recall(wrong, exact)
 
 
 def test_write_rate():

@@ -40,7 +40,7 @@ class Verdict:
 def judge(recording: Recording) -> Verdict:
     judgements = {quantity.title: of_quantity(quantity, recording.seconds)
                   for section in quantities(recording).values() for quantity in section if quantity.rule}
-    evidence = {"Load": of_load(recording)} | {kind.capitalize(): of_evidence(recording.events[kind]) for kind in EVIDENCE}
+    evidence = {"Load": of_load(recording)} | {kind[0].upper() + kind[1:]: of_evidence(recording.events[kind]) for kind in EVIDENCE}
 
     def having(result: Result) -> list[str]:
         return [f"{title}: {judgement.text}" for title, judgement in (evidence | judgements).items() if judgement.result == result]
