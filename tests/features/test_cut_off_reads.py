@@ -1,7 +1,6 @@
 """Under cut_off_max_staleness, a node that is cut off answers from one old snapshot, and warns (CO1 to CO7)."""
 
 import re
-import time
 import urllib.error
 
 import psycopg
@@ -164,9 +163,10 @@ def test_co6_an_idle_node_that_is_cut_off_knows_what_was_revoked_before(cluster)
     assert clerk.stale(PRICE).startswith("42501")
 
 
-def test_a_node_whose_requests_are_relayed_checks_logins_in_the_present(cluster):
-    """It has no connection to most replicas of the catalog, and used the catalog of its own replica."""
-    nodes = cluster(4, partitions=True)
+@pytest.mark.parametrize("options", [{}, {"regions": ["eu", "us", "asia"], "delay_ms": 5}], ids=["near", "regions"])
+def test_a_node_whose_requests_are_relayed_serves_the_present(cluster, options):
+    """It has no connection to most replicas of the catalog. So it counted as cut off, and used old roles and rows."""
+    nodes = cluster(4, partitions=True, **options)
     nodes.await_replicas()
     inside, others = nodes[3], [nodes[0], nodes[1], nodes[2]]
     # At least one of them makes no quorum with it.
@@ -176,11 +176,16 @@ def test_a_node_whose_requests_are_relayed_checks_logins_in_the_present(cluster)
                 nodes.network.cut(inside, other)
                 nodes.network.cut(other, inside)
         eventually(lambda number=number, relay=relay: Client(relay, None).ask(f"CREATE TABLE IF NOT EXISTS t{number} ()") == [], interval=0.3)
-        time.sleep(3)  # By then the node has closed its silent connections.
+        eventually(lambda: inside.metrics()['holdfast_nodes{state="live"}'] == 2)
         eventually(lambda number=number: Client(inside, None).ask(f"TABLE t{number}") == [], interval=0.3)
         relay.sql(f"CREATE ROLE clerk{number} LOGIN")
-        inside.connect(user=f"clerk{number}")
+        inside.connect(user=f"clerk{number}").close()
+        relay.sql(f"ALTER ROLE clerk{number} NOLOGIN; INSERT INTO t{number} DEFAULT VALUES")
+        with pytest.raises(psycopg.OperationalError, match="not permitted to log in"):
+            inside.connect(user=f"clerk{number}")
+        assert Client(inside).is_fresh(f"SELECT count(*) FROM t{number}", [(1,)])
         nodes.network.heal()
+        eventually(lambda: all(node.metrics()['holdfast_nodes{state="live"}'] == 4 for node in nodes), interval=0.3)
         eventually(lambda: all(is_ready(node, "/readyz") for node in nodes), interval=0.3)
 
 

@@ -86,7 +86,8 @@ pub trait KvSender: Send + Sync + 'static {
         false
     }
 
-    /// Whether this node cannot reach a quorum of the range of a key. It waits for no node that is out of reach.
+    /// Whether this node cannot reach a quorum of the range of a key, not even through a third node. It waits for no node
+    /// that is out of reach.
     fn is_cut_off<'a>(&'a self, _key: &'a Key) -> BoxFuture<'a, bool> {
         Box::pin(std::future::ready(false))
     }
@@ -458,6 +459,11 @@ pub struct SessionStatus {
 pub trait ClusterView: Send + Sync + 'static {
     /// Whether a node responds now, as far as this node knows.
     fn is_live(&self, node: NodeId) -> bool;
+
+    /// Whether a node is not live, but a live one has a connection to it and can pass requests on.
+    fn is_relayed(&self, _node: NodeId) -> bool {
+        false
+    }
 
     /// How near a node is to this one: the higher, the nearer.
     fn closeness(&self, _node: NodeId) -> u32 {

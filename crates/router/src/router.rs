@@ -601,11 +601,14 @@ impl Router {
         }
     }
 
-    /// If a range has no quorum: a text with the nodes that cannot be reached.
+    /// If no quorum of a range can be reached, not even through a third node: a text with the voters that are not live.
     fn without_quorum(&self, range: &RangeDescriptor) -> Option<String> {
         let away: Vec<NodeId> = range.voters().filter(|node| !self.0.view.is_live(*node)).collect();
         let all = range.voters().count();
-        (all - away.len() < all / 2 + 1).then(|| {
+        let live = all - away.len();
+        // This looks at all connections, so it is asked only if it can matter.
+        let relayed = || away.iter().filter(|node| self.0.view.is_relayed(**node)).count();
+        (live <= all / 2 && live + relayed() <= all / 2).then(|| {
             let nodes: Vec<String> = away.iter().map(NodeId::to_string).collect();
             format!(
                 "it has no quorum, since {} cannot be reached{}",

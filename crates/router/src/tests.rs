@@ -54,12 +54,18 @@ impl ClusterView for Wire {
     fn is_live(&self, node: NodeId) -> bool {
         !self.0.away.lock().contains(&node)
     }
+
+    fn is_relayed(&self, node: NodeId) -> bool {
+        self.0.relayed.lock().contains(&node)
+    }
 }
 
 /// A cluster with fixed rows. It checks each request against the true descriptors.
 struct World {
     /// Nodes that do not answer.
     away: Mutex<Vec<NodeId>>,
+    /// Those of them that a third node reaches.
+    relayed: Mutex<Vec<NodeId>>,
     data: BTreeMap<Key, Bytes>,
     truth: Mutex<Vec<RangeDescriptor>>,
     leader: Mutex<NodeId>,
@@ -79,6 +85,7 @@ impl World {
         let data = (0..=250u8).filter(|n| n % 3 != 0).map(|n| (key(n), Bytes::from(vec![n; 4]))).collect();
         World {
             away: Mutex::default(),
+            relayed: Mutex::default(),
             data,
             truth: Mutex::new(truth),
             leader: Mutex::new(NodeId(1)),
@@ -503,6 +510,35 @@ fn fails_soon_without_a_quorum() {
             assert!(took > most / 2 && took < most, "{took} ms: {why}");
             assert_eq!(why.contains("n2 and n3"), away.len() == 2, "{why}");
         }
+    });
+}
+
+/// Such a node counted as cut off, and checked logins against old roles while it served the present.
+#[test]
+fn co6_a_node_whose_requests_are_relayed_is_not_cut_off() {
+    run(async {
+        let mut world = World::new(ranges(&[], 1, 1, &[2, 3, 4]));
+        world.hints = false;
+        *world.leader.lock() = NodeId(2);
+        let world = Arc::new(world);
+        let wire = Arc::new(Wire(world.clone()));
+        let source = Arc::new(ListedRanges::new(ranges(&[], 1, 1, &[2, 3, 4])));
+        let router = Router::new(NodeId(1), source, wire.clone(), wire, &env(), Settings::default());
+        let row = key(1);
+        router.send(commit(&[1])).await.unwrap();
+        *world.away.lock() = vec![NodeId(2), NodeId(3), NodeId(4)];
+        assert!(router.is_cut_off(&row).await);
+        for relayed in [vec![NodeId(2), NodeId(3)], vec![NodeId(2)]] {
+            *world.relayed.lock() = relayed;
+            assert!(!router.is_cut_off(&row).await);
+        }
+        // The only voter within reach does not lead.
+        *world.leader.lock() = NodeId(9);
+        let answer = router.send(commit(&[1])).await;
+        assert!(matches!(answer, Err(KvError::Unavailable { .. })), "{answer:?}");
+        assert!(router.is_cut_off(&row).await);
+        *world.relayed.lock() = vec![NodeId(2), NodeId(3)];
+        assert!(!router.is_cut_off(&row).await);
     });
 }
 

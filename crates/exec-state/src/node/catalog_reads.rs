@@ -19,8 +19,6 @@ const PRIVILEGES_AGE_MAX: Duration = Duration::from_secs(1);
 const CATALOG_WAIT_MAX: Duration = Duration::from_millis(500);
 /// After such a wait, reads do not wait again for this long.
 const CATALOG_PAUSE: Duration = Duration::from_secs(10);
-/// How long a node that counts as cut off tries to read the present catalog through another node.
-const RELAY_WAIT_MAX: Duration = Duration::from_millis(200);
 
 impl Node {
     /// A transaction on keys whose snapshot never moves, and its catalog.
@@ -51,12 +49,6 @@ impl Node {
         Box::pin(async move {
             let is_cut_off = self.coordinator.sender().is_cut_off(&catalog::keys::catalog_version()).await;
             if is_cut_off && self.catalog.latest().version > 0 {
-                // A third node may still relay its requests. It then serves the present, while its replicas fall behind.
-                if !self.env.topology().has_far_nodes()
-                    && let Ok(Ok(present)) = tokio::time::timeout(RELAY_WAIT_MAX, self.load_catalog()).await
-                {
-                    return Ok(present);
-                }
                 return Ok(self.last_closed_catalog().await);
             }
             match self.load_catalog().await {

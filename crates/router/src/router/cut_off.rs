@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::{Key, Timestamp};
-use proto::ClosedReport;
+use proto::{ClosedReport, RangeDescriptor};
 use tokio::time::Instant;
 
 use super::Router;
@@ -20,15 +20,22 @@ impl Router {
     /// See [`proto::KvSender::is_cut_off`].
     pub(super) async fn lacks_quorum(&self, key: &Key) -> bool {
         let seek = Seek::At(key.clone());
-        // The descriptor of a single node lists no replica at first.
-        let lacks = |range: &proto::RangeDescriptor| {
-            range.voters().next().is_some() && self.without_quorum(range).is_some()
-        };
-        if self.0.cache.get(&seek).is_none_or(|range| !lacks(&range)) {
+        if self.0.cache.get(&seek).is_none_or(|range| !self.is_out_of_reach(&range)) {
             return false;
         }
         // The replicas may be on other nodes by now.
-        self.find(&seek, true).await.ok().is_none_or(|range| lacks(&range))
+        self.find(&seek, true).await.ok().is_none_or(|range| self.is_out_of_reach(&range))
+    }
+
+    /// CO5 and CO6: whether no request of this node can get the present state of a range.
+    fn is_out_of_reach(&self, range: &RangeDescriptor) -> bool {
+        // The descriptor of a single node lists no replica at first.
+        let Some(why) = self.without_quorum(range).filter(|_| range.voters().next().is_some()) else {
+            return false;
+        };
+        // This node does not know whom a voter behind a relay reaches. It may lead, so only a failed search tells.
+        !range.voters().any(|node| self.0.view.is_relayed(node))
+            || self.0.given_up.lately().is_some_and(|known| known.contains(&why))
     }
 
     /// See [`proto::KvSender::closed_within_reach`].

@@ -218,6 +218,10 @@ impl ClusterView for RangeStatuses {
         self.peers.is_live(node)
     }
 
+    fn is_relayed(&self, node: NodeId) -> bool {
+        !self.peers.is_live(node) && self.peers.network().running().contains(&node)
+    }
+
     fn closeness(&self, node: NodeId) -> u32 {
         let greeted = Locality::greeted(self.peers.network().topology(), node);
         greeted.map_or_else(|| self.overview.closeness(node), |at| at.closeness(self.overview.locality()))
