@@ -118,6 +118,12 @@ def test_a_node_that_is_cut_off_serves_one_snapshot_until_the_cut_ends(cluster, 
     client.ask(f"RESET default_transaction_use_follower_reads; SET read_after = '{token}'")
     assert "older than read_after" in client.refusal(PRICE)
     client.ask("RESET read_after")
+    assert client.ask("BEGIN") == [] and client.stale(PRICE) == [(10,)]
+    # Parse tried to move the snapshot to the token, and its errors did not mention the cut.
+    client.ask(f"SET read_after = '{token}'")
+    assert "older than read_after" in client.ask("SELECT price FROM plan WHERE id = %s", (1,))
+    client.ask("ROLLBACK")
+    assert "this node is cut off" in client.ask("SELECT * FROM newer WHERE id = %s", (1,))
 
     assert "no quorum" in strict.refusal(PRICE)
     assert f"older than {SETTING}" in short.refusal(PRICE)

@@ -64,6 +64,7 @@ impl Session {
 
     fn fail_before_run(&mut self, text: &str, took: Duration, error: Error) -> Error {
         let error = self.explained(error);
+        let error = self.with_stale_context(error);
         self.node.report_statement(&self.shared, took, Some(&error), &|_| of_text(text, Some(&error)));
         self.fail();
         error

@@ -9,6 +9,7 @@
 //! | a kept snapshot | a conflict, which a replay may settle |
 //! | at `follower_read_timestamp()`, or under `default_transaction_use_follower_reads` | it moves unless a table was read |
 //! | at an exact time | an error |
+//! | the stale snapshot of a node that is cut off | each statement is refused (CO2) |
 
 use std::sync::atomic::Ordering;
 
@@ -23,12 +24,14 @@ use exec_state::session::settings::LAST_COMMIT;
 use crate::session::Session;
 
 impl Session {
-    /// The session's token, unless the transaction is known to read at or after it.
+    /// The session's token, unless the transaction is known to read at or after it, or is stale.
     pub(in crate::session) fn unreached_token(&self) -> Option<Timestamp> {
         let token = self.shared.read_after()?;
         let Some(tx) = &self.tx else { return Some(token) };
         let is_within_statement = self.is_nested() || self.nesting.depth > 0 || self.suspended.is_some();
-        (!is_within_statement && tx.txn().kept_ts().unwrap_or(tx.read_ts()) < token).then_some(token)
+        let is_before = tx.txn().kept_ts().unwrap_or(tx.read_ts()) < token;
+        // CO1: a stale snapshot never moves.
+        (is_before && !is_within_statement && !tx.is_stale()).then_some(token)
     }
 
     /// Makes the transaction read at or after a token, whether or not it has begun.

@@ -114,6 +114,7 @@ impl Session {
             return Err(too_old(age, limit));
         }
         if settings.read_after.is_some_and(|token| token > read_ts) && !planted::on(Bug::StaleIgnoresToken) {
+            base::sometimes!("a stale snapshot lay before a token");
             return Err(cannot_read("its snapshot is older than read_after"));
         }
         Ok(age)
@@ -165,6 +166,17 @@ impl Session {
                 is_possible && node.coordinator.sender().is_cut_off(&keys::catalog_version()).await;
             self.log.has_met_cut
         })
+    }
+
+    /// CO3 for an error of Parse, Bind or Describe. These send no warning, but a table may be missing only in the snapshot.
+    pub(in crate::session) fn with_stale_context(&self, error: Error) -> Error {
+        match self.tx.as_ref().filter(|tx| tx.is_stale()) {
+            Some(tx) => error.within(format!(
+                "this node is cut off, and has the definitions as of {}",
+                to_decimal(tx.read_ts())
+            )),
+            None => error,
+        }
     }
 
     /// CO4: to a client that has not asked for READ ONLY, a refused write says that the cluster is unavailable.
