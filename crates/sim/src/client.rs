@@ -110,16 +110,19 @@ impl Shared {
 
 /// Creates the tables as soon as the first node serves.
 pub async fn create_tables(shared: Rc<Shared>, rng: Rng) {
-    for sql in shared.workloads.iter().flat_map(|(_, workload)| workload.tables()) {
-        // A statement about regions waits until ranges have moved.
-        let patience = if shared.has_regions { FINISHES_WITHIN } else { ANSWER_TIMEOUT };
-        loop {
-            if let Some(session) = shared.session("begin", 0, &rng).await
-                && session.patient(patience).ask(&sql).await.is_ok()
-            {
-                break;
+    // A statement about regions waits until ranges have moved.
+    let patience = if shared.has_regions { FINISHES_WITHIN } else { ANSWER_TIMEOUT };
+    for (_, workload) in &shared.workloads {
+        for sql in workload.tables() {
+            loop {
+                if let Some(session) = shared.session("begin", 0, &rng).await.map(|it| it.patient(patience))
+                    && session.ask(&sql).await.is_ok()
+                    && workload.note_setup(&session).await.is_ok()
+                {
+                    break;
+                }
+                sleep(Duration::from_millis(100)).await;
             }
-            sleep(Duration::from_millis(100)).await;
         }
     }
     shared.phase.set(Phase::Faults);

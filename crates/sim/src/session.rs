@@ -77,7 +77,7 @@ pub struct Session {
     detail: RefCell<String>,
     /// The payloads of the notifications that have arrived.
     notifications: Rc<RefCell<Vec<String>>>,
-    /// The messages of the last notices and warnings.
+    /// The last notices and warnings.
     notices: Rc<RefCell<VecDeque<String>>>,
 }
 
@@ -146,7 +146,11 @@ impl Session {
                         arrived.borrow_mut().push(notification.payload().to_owned());
                     } else if let AsyncMessage::Notice(notice) = message {
                         let mut told = told.borrow_mut();
-                        told.push_front(notice.message().to_owned());
+                        told.push_front(format!(
+                            "{}\n{}",
+                            notice.message(),
+                            notice.detail().unwrap_or_default()
+                        ));
                         told.truncate(NOTICES_MAX);
                     }
                 }
@@ -199,7 +203,7 @@ impl Session {
         self.notifications.take()
     }
 
-    /// The messages of the last notices and warnings since the last call.
+    /// The last notices and warnings since the last call. Each has its message, and its DETAIL in the next line.
     pub fn take_notices(&self) -> VecDeque<String> {
         self.notices.take()
     }

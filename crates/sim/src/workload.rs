@@ -73,6 +73,11 @@ pub trait Workload {
     /// Statements that create the tables. Each can be repeated.
     fn tables(&self) -> Vec<String>;
 
+    /// Follows each of those statements in its session. If it fails, both are repeated.
+    fn note_setup<'a>(&'a self, _: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Runs one or a few transactions. If it fails inside of a transaction, the caller rolls that back.
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>>;
 

@@ -1,7 +1,7 @@
 //! Reads under `cut_off_max_staleness` (CO1 to CO7).
 //!
 //! The clients raise one number in all rows of a table with several ranges. So a snapshot has one number, which tells
-//! its time. Readers with the setting stay at each node, while the fault `ambush` cuts off the nodes in turn.
+//! its time. Readers with the setting stay at each node, while faults cut off nodes. `ambush` does so in turn.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -17,6 +17,7 @@ use crate::session::{Failure, Rows, Session};
 use crate::time;
 
 const ROWS: u64 = 4;
+const UNDEFINED_TABLE: &str = "42P01";
 /// Each node is cut off for the last part of its turn.
 const TURN: Duration = Duration::from_secs(16);
 const CUT_OFF_FOR: Duration = Duration::from_secs(9);
@@ -34,6 +35,8 @@ pub struct CutOff {
     table: &'static str,
     /// `ambush` is the only fault, and each of three nodes has all ranges. So the readers can demand answers.
     demands_answers: bool,
+    /// From this timestamp on, the table exists with all its rows.
+    created_ts: Cell<Option<Timestamp>>,
     /// When the faults have begun, and the number of nodes.
     turns: Cell<Option<(Duration, usize)>>,
     writes: RefCell<Vec<Write>>,
@@ -63,10 +66,27 @@ impl Workload for CutOff {
     fn tables(&self) -> Vec<String> {
         let table = self.table;
         vec![
-            format!("CREATE TABLE IF NOT EXISTS {table} (k int PRIMARY KEY, n int NOT NULL)"),
-            format!("INSERT INTO {table} VALUES (0, 0), (1, 0), (2, 0), (3, 0) ON CONFLICT DO NOTHING"),
+            // One transaction, so that no snapshot has an empty table.
+            format!(
+                "CREATE TABLE IF NOT EXISTS {table} (k int PRIMARY KEY, n int NOT NULL); \
+                 INSERT INTO {table} VALUES (0, 0), (1, 0), (2, 0), (3, 0) ON CONFLICT DO NOTHING"
+            ),
             format!("ALTER TABLE {table} SPLIT AT VALUES (1), (2), (3)"),
         ]
+    }
+
+    fn note_setup<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            if self.created_ts.get().is_none() {
+                let mut shown: String = number(&session.ask("SHOW last_commit_timestamp").await?)?;
+                if shown.is_empty() {
+                    // An earlier attempt has committed without an answer.
+                    shown = number(&session.ask("SELECT cluster_logical_timestamp()").await?)?;
+                }
+                self.created_ts.set(Some(moment_of(&shown)?));
+            }
+            Ok(())
+        })
     }
 
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
@@ -130,6 +150,7 @@ impl CutOff {
         CutOff {
             table,
             demands_answers,
+            created_ts: Cell::new(None),
             turns: Cell::new(None),
             writes: RefCell::default(),
             stale: RefCell::default(),
@@ -180,7 +201,7 @@ impl CutOff {
             }
             let done = match session.rng.below(8) {
                 0 | 1 => self.read_in_block(reader).await,
-                2 => self.read_after_token(reader).await,
+                2 | 3 => self.read_after_token(reader).await,
                 _ => self.read_alone(reader).await,
             };
             match done {
@@ -264,15 +285,16 @@ impl CutOff {
         let read =
             format!("SELECT min(n), max(n), count(*), cluster_logical_timestamp() FROM {}", self.table);
         // A clock that is or was out of bounds can make a token seem to come from the future.
-        let rows = ask(session, &read, &["22023"]).await?;
-        let is_stale = session.take_notices().iter().any(|notice| notice.contains("cut off"));
-        let read_ts = match rows.first().map(Vec::as_slice) {
-            Some([least, most, count, read_ts]) if least == most && *count == ROWS.to_string() => {
-                moment_of(read_ts)?
+        let answer = ask(session, &read, &["22023", UNDEFINED_TABLE]).await;
+        let warning = session.take_notices().into_iter().find(|notice| notice.contains("cut off"));
+        let is_stale = warning.is_some();
+        let (n, read_ts) = match answer {
+            // Such a snapshot lacks all writes.
+            Err(Failure::Code(code)) if code == UNDEFINED_TABLE => {
+                (0, self.before_table(warning.as_deref())?)
             }
-            _ => return wrong(format!("no snapshot has {rows:?}")),
+            answer => snapshot_of(&answer?)?,
         };
-        let n: u64 = number(&rows)?;
         if is_stale {
             self.stale.borrow_mut().push((n, read_ts));
         }
@@ -289,6 +311,27 @@ impl CutOff {
             }
             None => Ok(Answer { n, is_stale }),
         }
+    }
+
+    /// CO1 and CO3: the timestamp of a snapshot that lacks the table. Its warning must show that it is older than the table.
+    fn before_table(&self, warning: Option<&str>) -> Result<Timestamp, Failure> {
+        let shown = warning.and_then(|text| text.split_once("It is as of ")?.1.split(' ').next());
+        let Some(shown) = shown else { return wrong("the table is missing, without a warning") };
+        let read_ts = moment_of(shown.trim_end_matches('.'))?;
+        match self.created_ts.get() {
+            Some(created_ts) if read_ts < created_ts => Ok(read_ts),
+            created_ts => wrong(format!("the table of {created_ts:?} is missing at {read_ts}")),
+        }
+    }
+}
+
+/// The number that all rows have, and the timestamp of the query.
+fn snapshot_of(rows: &Rows) -> Result<(u64, Timestamp), Failure> {
+    match rows.first().map(Vec::as_slice) {
+        Some([least, most, count, read_ts]) if least == most && *count == ROWS.to_string() => {
+            Ok((number(rows)?, moment_of(read_ts)?))
+        }
+        _ => wrong(format!("no snapshot has {rows:?}")),
     }
 }
 

@@ -121,7 +121,12 @@ fn vx1_to_vx8_vector_searches_agree_with_exact_ones_under_faults() {
 #[test]
 fn co1_to_co7_a_node_that_is_cut_off_serves_a_snapshot() {
     let options = "--faults ambush --workloads cut-off-served --nodes 3 --latency 2 --max-offset 250";
-    all_succeed([("1".to_owned(), options.split(' ').collect())].into_iter());
+    let done = simulate("1", &options.split(' ').collect::<Vec<_>>());
+    let output = String::from_utf8_lossy(&done.stdout);
+    assert!(done.status.success(), "{output}");
+    assert!(output.contains("a stale snapshot lay before a token"), "{output}");
+    // Its first cut comes so early that a snapshot may be older than the table.
+    all_succeed(std::iter::once(("1".to_owned(), vec!["--workloads", "cut-off"])));
 }
 
 /// Seeds 1 and 4 have a site with three nodes.
