@@ -168,6 +168,8 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("reports", |seed| seed % 79 % 8 == 4, || Box::new(reports::Reports)),
     ("key-scans", |seed| seed % 89 % 11 == 10, || Box::new(key_scans::KeyScans)),
     ("vectors", |seed| seed % 89 % 15 == 14, || Box::new(vectors::Vectors)),
+    ("cron", |seed| seed % 101 % 14 == 12, || Box::new(cron::Cron::default())),
+    ("cut-off", |seed| seed % 97 % 16 == 14, || Box::new(cut_off::CutOff::new("tide", false))),
     // These give the run regions, so they run only if they are named.
     ("region-residency", |_| false, || Box::new(region_goals::RegionGoals::new(true))),
     ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),
@@ -175,12 +177,9 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("limits", |_| false, || Box::new(limits::Limits::default())),
     // Other workloads do not expect further databases, so it runs only if it is named.
     ("copies", |_| false, || Box::new(copies::Copies::default())),
-    // Its launcher would change the events of the seeds that have it, so it runs only if it is named.
-    ("cron", |_| false, || Box::new(cron::Cron::default())),
     // It needs the fault `ambush`, so it runs only if it is named.
     ("stranded", |_| false, || Box::new(stranded::Stranded::default())),
-    // The same. The second one is right only with three nodes, and without other faults.
-    ("cut-off", |_| false, || Box::new(cut_off::CutOff::new("tide", false))),
+    // The same, and it is right only with three nodes and without other faults.
     ("cut-off-served", |_| false, || Box::new(cut_off::CutOff::new("served_tide", true))),
 ];
 

@@ -202,6 +202,8 @@ impl Operator {
             has(&[bucket::FAILURE, "is not backed up any more", "the row TTL of"])
                 // Other workloads have slots and publications in the same database.
                 || job.is_restore && has(&["not send the restored rows", "not include the restored tables"])
+                // CR5: the workload `cron` has jobs there.
+                || job.is_restore && has(&["the jobs of pg_cron from database"])
                 // The workload renames its tables.
                 || job.is_restore && has(&["the original of table"])
                 || has(&["snapshot too old"]) && may_be_unprotected()
