@@ -9,6 +9,7 @@
 //! All state is in the database. Messages between nodes only say "look now", and may be lost.
 //! This crate does not know what a job does: each kind of job brings a [`Worker`], and a [`Planner`] if it has schedules.
 
+mod calendar;
 mod claims;
 mod continuous;
 mod control;

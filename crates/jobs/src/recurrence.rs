@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use base::Timestamp;
 use base::duration::Syntax;
-use chrono::DateTime;
 use croner::Cron;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use serde::{Deserialize, Serialize};
+
+use crate::calendar::{has_a_day, next_match};
 
 const TEXT_BYTES_MAX: usize = 256;
 const SECONDS_MAX: u64 = 366 * 86_400;
@@ -35,9 +36,11 @@ impl Recurrence {
             return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
         }
         let recurrence = Recurrence(text.trim().to_owned());
+        let is_possible = |cron: &Cron| has_a_day(cron) && next_match(cron, 0).is_some();
         let why = match recurrence.rule() {
-            Ok(_) if recurrence.next(Timestamp::ZERO) != Timestamp::MAX => return Ok(recurrence),
-            Ok(_) => "No date matches it.".to_owned(),
+            Ok(Rule::Every(_)) => return Ok(recurrence),
+            Ok(Rule::Cron(cron)) if is_possible(&cron) => return Ok(recurrence),
+            Ok(Rule::Cron(_)) => "No date matches it.".to_owned(),
             Err(why) => why,
         };
         Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, format!("invalid recurrence \"{text}\""))
@@ -48,9 +51,8 @@ impl Recurrence {
     /// The first time after `after`. [`Timestamp::MAX`] if there is none.
     pub fn next(&self, after: Timestamp) -> Timestamp {
         let by_cron = |cron: &Cron| {
-            let from = DateTime::from_timestamp(i64::try_from(after.wall / 1_000_000_000).ok()?, 0)?;
-            let nanos = cron.find_next_occurrence(&from, false).ok()?.timestamp_nanos_opt()?;
-            Some(Timestamp::new(u64::try_from(nanos).ok()?, 0))
+            let found = next_match(cron, i64::try_from(after.wall / 1_000_000_000).ok()?)?;
+            Some(Timestamp::new(u64::try_from(found).ok()?.checked_mul(1_000_000_000)?, 0))
         };
         match self.rule() {
             Ok(Rule::Every(interval)) => after.add(interval),
@@ -112,6 +114,10 @@ mod tests {
             ("@weekly", 3 * 86_400),
             ("*/5 * * * *", 3_900),
             ("0 3 * * fri", 86_400 + 3 * 3_600),
+            ("0 0 29 2 *", (2 * 365 + 59) * 86_400),
+            ("0 0 L 2 *", 58 * 86_400),
+            ("0 0 * * fri#2", 8 * 86_400),
+            ("0 0 3W * *", 86_400),
         ] {
             assert_eq!(Recurrence::parse(text).unwrap().next(now).wall / 1_000_000_000, seconds, "{text}");
         }

@@ -1,9 +1,10 @@
 //! [`Timetable`]: when a job of the extension pg_cron is due. Times are microseconds since 2000-01-01 UTC.
 
-use chrono::DateTime;
+use croner::Cron;
 use croner::parser::CronParser;
-use croner::{Cron, Weekday};
 use datum::datetime::TimeZone;
+
+use crate::calendar::{has_a_day, next_match};
 
 const SECOND: i64 = 1_000_000;
 /// From 1970-01-01 to 2000-01-01.
@@ -20,7 +21,8 @@ pub enum Timetable {
     Seconds(i64),
     /// At the local times that match.
     Calendar {
-        cron: Box<Cron>,
+        /// `None` if no day matches.
+        cron: Option<Box<Cron>>,
         /// The field of the hour begins with `*`. Then it follows the clock when that is set forward or back.
         is_hourly: bool,
     },
@@ -58,7 +60,10 @@ impl Timetable {
             CronParser::builder().dom_and_dow(day.starts_with('*') || weekday.starts_with('*')).build();
         let pattern = format!("{minute} {hour} {} {month} {weekday}", day.replace('$', "L"));
         let cron = parser.parse(&pattern).map_err(|error| error.to_string())?;
-        Ok(Timetable::Calendar { cron: Box::new(cron), is_hourly: hour.starts_with('*') })
+        Ok(Timetable::Calendar {
+            cron: has_a_day(&cron).then(|| Box::new(cron)),
+            is_hourly: hour.starts_with('*'),
+        })
     }
 
     /// The first time after `after`. `None` if there is none, as for the 30th of February.
@@ -69,9 +74,7 @@ impl Timetable {
             Timetable::Seconds(seconds) => {
                 return Some((after.div_euclid(seconds * SECOND) + 1) * seconds * SECOND);
             }
-            // The search would go through thousands of years, while the other jobs of the database wait.
-            Timetable::Calendar { cron, .. } if !has_a_day(cron) => return None,
-            Timetable::Calendar { cron, is_hourly } => (cron, *is_hourly),
+            Timetable::Calendar { cron, is_hourly } => (cron.as_deref()?, *is_hourly),
         };
         let offset = |utc: i64| i64::from(zone.offset_at(utc)) * SECOND;
         if is_hourly {
@@ -97,21 +100,9 @@ impl Timetable {
     }
 }
 
-/// Whether any day matches. Within 40 years each date falls on each day of the week.
-fn has_a_day(cron: &Cron) -> bool {
-    let is_match = |year: i32, month: u32, day: u32| {
-        let mut weekdays = (0..7).map(Weekday::from_days_from_sunday);
-        weekdays.any(|weekday| cron.pattern.day_match(year, month, day, weekday).unwrap_or(false))
-    };
-    let mut months = (1..=12).filter(|month| cron.pattern.month_match(*month).unwrap_or(false));
-    // A common year and a leap year.
-    months.any(|month| (1..=31).any(|day| is_match(2001, month, day) || is_match(2004, month, day)))
-}
-
 /// The first local time after `after` that matches.
 fn next_local(cron: &Cron, after: i64) -> Option<i64> {
-    let from = DateTime::from_timestamp(after.div_euclid(SECOND) + EPOCH_SECONDS, 0)?;
-    Some((cron.find_next_occurrence(&from, false).ok()?.timestamp() - EPOCH_SECONDS) * SECOND)
+    Some((next_match(cron, after.div_euclid(SECOND) + EPOCH_SECONDS)? - EPOCH_SECONDS) * SECOND)
 }
 
 #[cfg(test)]
@@ -181,7 +172,7 @@ mod tests {
             [("0 0 30 2 *", false), ("0 0 31 4,6 *", false), ("0 0 29 2 *", true), ("0 0 30 2 mon", true)]
         {
             let Ok(Timetable::Calendar { cron, .. }) = Timetable::parse(text) else { panic!("{text}") };
-            assert_eq!(has_a_day(&cron), expected, "{text}");
+            assert_eq!(cron.is_some(), expected, "{text}");
         }
     }
 
