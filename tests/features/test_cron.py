@@ -66,9 +66,12 @@ def test_bad_calls_are_refused(db):
 
 
 def test_the_members_come_and_go_with_the_extension(db):
-    for statement in ["DROP TABLE cron.job_run_details", "ALTER TABLE cron.job RENAME TO other", "DROP SCHEMA cron",
-                      "ALTER SCHEMA cron RENAME TO other", "DROP FUNCTION cron.unschedule(text)", "ALTER TABLE cron.job OWNER TO postgres"]:
+    for statement in ["DROP TABLE cron.job_run_details", "DROP SCHEMA cron", "DROP FUNCTION cron.unschedule(text)",
+                      "CREATE TABLE parent (); ALTER TABLE cron.job_progress INHERIT parent; DROP TABLE parent CASCADE"]:
         refused(db, "2BP01", statement)
+    for statement in ["ALTER TABLE cron.job RENAME TO other", "ALTER SCHEMA cron RENAME TO other", "ALTER TABLE cron.job OWNER TO postgres",
+                      "ALTER FUNCTION cron.unschedule(text) RENAME TO schedule", "ALTER SEQUENCE cron.runid_seq SET SCHEMA public"]:
+        refused(db, "0A000", statement)
     label = f"SELECT count(*) FROM holdfast_schedules WHERE label LIKE 'pg_cron: {db.info.dbname} [%'"
     assert one(db, label) == 1
     db.execute("CREATE VIEW jobs AS TABLE cron.job")

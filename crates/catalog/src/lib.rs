@@ -21,6 +21,7 @@ mod compatibility;
 pub mod cron;
 mod descriptor;
 pub mod encoding;
+mod extension_members;
 pub mod generated_names;
 pub mod idempotency;
 mod inverted_layout;

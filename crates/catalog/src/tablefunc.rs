@@ -1,19 +1,15 @@
 //! The members of the extension tablefunc that are descriptors: three composite types, and the functions that run
-//! queries. So views, privileges and backups treat them as they treat the objects of users.
-//!
-//! CREATE EXTENSION makes them in the extension's schema. They are its members because of that schema and their names,
-//! and `exec_ddl` lets only the statements on the extension change these.
-
-use std::sync::Arc;
+//! queries.
 
 use datum::Type::{self, Int4, Text};
 use datum::composite::Field;
 use datum::extensions::TABLEFUNC;
 use datum::volatility::Volatility;
 
+use crate::extension_members::MemberNames;
 use crate::{
     CompositeDescriptor, Descriptor, DescriptorId, Language, Mode, Parameter, RoutineDescriptor, RoutineType,
-    Snapshot, TypeDescriptor, system,
+    system,
 };
 
 /// The body of the functions that fill the columns of a row from the left.
@@ -28,6 +24,15 @@ pub const CONNECTBY_IN_ORDER: &str = "connectby_text_serial";
 /// The types, each with its number of categories.
 pub const TYPES: [(&str, u32); 3] =
     [("tablefunc_crosstab_2", 2), ("tablefunc_crosstab_3", 3), ("tablefunc_crosstab_4", 4)];
+
+pub(crate) const MEMBERS: MemberNames = MemberNames {
+    extension: TABLEFUNC.name,
+    schema: None,
+    relations: &[],
+    routines: &["crosstab", "crosstab2", "crosstab3", "crosstab4", "connectby"],
+    types: &[TYPES[0].0, TYPES[1].0, TYPES[2].0],
+    is_member: |object, _| !matches!(object, Descriptor::Routine(it) if it.language != Language::C),
+};
 
 /// A function of tablefunc.
 pub struct TableFunction {
@@ -93,42 +98,4 @@ pub fn row_type(categories: u32, relation: DescriptorId) -> CompositeDescriptor 
     };
     let fields = (0..=categories).map(field).collect();
     CompositeDescriptor { relation, fields, next_field_id: categories + 2, comments: Vec::new() }
-}
-
-/// The members of an extension that are descriptors.
-#[derive(Default)]
-pub struct StoredMembers {
-    /// Its functions.
-    pub routines: Vec<Arc<RoutineDescriptor>>,
-    /// Its types.
-    pub types: Vec<Arc<TypeDescriptor>>,
-}
-
-impl Snapshot {
-    /// Those of the extension with this id. Only tablefunc has any.
-    pub fn stored_members(&self, extension: DescriptorId) -> StoredMembers {
-        let schema = match self.get(extension) {
-            Some(Descriptor::Extension(found)) if found.name == TABLEFUNC.name => found.schema,
-            _ => return StoredMembers::default(),
-        };
-        let mut names = FUNCTIONS.map(|function| function.name).to_vec();
-        names.dedup();
-        let routines = names.into_iter().flat_map(|name| self.routines_named(schema, name));
-        StoredMembers {
-            routines: routines.filter(|routine| routine.language == Language::C).collect(),
-            types: TYPES.iter().filter_map(|(name, _)| self.user_type(schema, name).cloned()).collect(),
-        }
-    }
-
-    /// Whether an object of this database is a member of tablefunc.
-    pub fn is_stored_member(&self, database: DescriptorId, object: &Descriptor) -> bool {
-        let place = match object {
-            Descriptor::Routine(it) if it.language == Language::C => (it.database, it.schema),
-            Descriptor::Type(it) if TYPES.iter().any(|(name, _)| *name == it.name) => {
-                (it.database, it.schema)
-            }
-            _ => return false,
-        };
-        self.extension(database, TABLEFUNC.name).is_some_and(|found| (found.database, found.schema) == place)
-    }
 }

@@ -69,6 +69,7 @@ impl Ddl<'_> {
                 _ => {}
             }
         }
+        named.iter().try_for_each(|id| self.refuse_to_drop_member(*id))?;
         let mut along: Vec<String> = Vec::new();
         for object in &drop.objects {
             match object {
@@ -740,10 +741,14 @@ impl Ddl<'_> {
         }
         // Members that are descriptors can go only with their extension.
         let (first, extensions): (Vec<_>, Vec<_>) =
-            extensions.into_iter().partition(|it| it.name == datum::extensions::TABLEFUNC.name);
+            extensions.into_iter().partition(|it| !self.catalog().members_of(it).is_empty());
         for extension in first {
             along.push(self.describe(extension.id));
             self.drop_extension(&extension, true, along).await?;
+            // The schema may have been a member itself.
+            if self.catalog().get(schema.id).is_none() {
+                return Ok(());
+            }
         }
         let mut named: BTreeSet<DescriptorId> = content.iter().copied().collect();
         for id in content {

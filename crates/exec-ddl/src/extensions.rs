@@ -253,7 +253,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         self.check_members_are_free(name, schema)?;
-        let members = self.catalog().stored_members(old.id);
+        let members = self.catalog().members_of(&old);
         let new_home = self.catalog().schema_by_id(schema).map_or("", |schema| &schema.name);
         let change = sql::Renaming::Home { id: old.id, schema: new_home };
         let views = self.rename_in_views(self.views_over(old.id), change)?;
@@ -301,12 +301,7 @@ impl Ddl<'_> {
                 self.drop_extension_user(table, dependent, along).await?;
             }
         }
-        if dropped.name == PG_CRON.name {
-            return self.drop_cron(dropped, cascade, along).await;
-        }
-        let members = self.catalog().stored_members(dropped.id);
-        self.remove(dropped.id)?;
-        self.drop_members(&members, cascade, along).await
+        self.drop_with_members(dropped, cascade, along).await
     }
 
     async fn drop_extension_user(

@@ -19,13 +19,13 @@ mod commutation;
 mod commutative;
 mod constraints;
 mod create;
-mod cron;
 mod database;
 mod database_options;
 mod domains;
 mod drop;
 mod event_report;
 mod extension_alternatives;
+mod extension_members;
 mod extensions;
 mod grants;
 mod impact;
@@ -62,7 +62,6 @@ mod statistics;
 mod stored_queries;
 mod subscriptions;
 mod table_options;
-mod tablefunc;
 mod templates;
 mod temporary;
 mod triggers;
@@ -210,7 +209,7 @@ impl Ddl<'_> {
             self.follow_row_types(&began.catalog, written, statement).await?;
             self.follow_relation_names(&began.catalog, written)?;
             let before = began.catalog.snapshot.clone();
-            self.protect_cron(&before, written)?;
+            self.protect_members(&before, written)?;
             self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));
             self.lock_changed(&began, written, statement).await?;
             self.lock_destroyed().await?;
@@ -393,7 +392,6 @@ impl Ddl<'_> {
 
     /// Removes an object and its attachments.
     pub fn remove(&mut self, id: DescriptorId) -> Result<()> {
-        self.refuse_to_drop_member(id)?;
         self.remove_attachments(id)?;
         self.tx.remove(id)
     }
@@ -405,7 +403,6 @@ impl Ddl<'_> {
 
     /// Writes a descriptor. The privileges on an object follow its owner.
     pub fn put(&mut self, id: DescriptorId, descriptor: Descriptor) -> Result<()> {
-        self.refuse_to_change_member(id, &descriptor)?;
         let before = self.owner_of(id);
         self.tx.put_descriptor(id, descriptor)?;
         self.follow_owner(id, before)

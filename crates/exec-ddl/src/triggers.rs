@@ -33,7 +33,7 @@ impl Ddl<'_> {
                 if function.is_some_and(|f| self.is_temporary(f.schema)) && !self.is_temporary(table.schema) {
                     return Err(Error::unsupported("a temporary function in a trigger of a permanent table"));
                 }
-                self.protect_cron_function(definition.function)?;
+                self.refuse_member_in_trigger(definition.function)?;
                 let mut new = definition.clone();
                 new.oid = match old {
                     None => self.next_id().await?,

@@ -46,7 +46,6 @@ impl Ddl<'_> {
         if self.catalog().get(ty.id).is_none() {
             return Ok(());
         }
-        self.refuse_to_drop_member(ty.id)?;
         let catalog = self.state.session.catalog.clone();
         let shown = self.catalog().shown_name(ty.schema, &ty.name);
         let partner = ty.range().and_then(|range| catalog.snapshot.type_by_id(range.partner));

@@ -14,7 +14,7 @@ use super::{Restore, Restored, warning};
 pub(super) fn settle(restore: &Restore<'_>, restored: &mut Restored, warnings: &mut Vec<Error>) {
     let backup = restore.backup();
     for (id, new) in restored {
-        let Some(extension) = backup.get(*id).and_then(|old| backup.cron_of_member(old)) else { continue };
+        let Some(extension) = backup.extension_of(*id) else { continue };
         let Descriptor::Routine(routine) = new else { continue };
         if routine.name != COPIES {
             continue;

@@ -488,15 +488,12 @@ pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
     for found in super::extensions::installed(ctx.catalog).filter(|found| found.id.0 >= FIRST_USER_ID) {
         let extension = Object(super::extensions::EXTENSION_CLASS, found.id, 0);
         let snapshot = &ctx.catalog.snapshot;
-        match snapshot.cron(ctx.catalog.database).filter(|cron| cron.extension.id == found.id) {
-            Some(cron) => {
-                edges.push(Object(NAMESPACE, found.schema, 0), extension, MEMBER);
-                for id in snapshot.cron_members(cron.extension) {
-                    let class = if snapshot.routine_by_id(id).is_some() { PROC } else { CLASS };
-                    edges.push(Object(class, id, 0), extension, MEMBER);
-                }
-            }
-            None => edges.push(extension, Object(NAMESPACE, found.schema, 0), NORMAL),
+        let stored = match snapshot.get(found.id) {
+            Some(Descriptor::Extension(descriptor)) => snapshot.members_of(descriptor),
+            _ => Vec::new(),
+        };
+        if !stored.contains(&found.schema) {
+            edges.push(extension, Object(NAMESPACE, found.schema, 0), NORMAL);
         }
         if let Some(required) = found
             .extension
@@ -508,10 +505,13 @@ pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
         for (class, member) in super::extensions::members(found.extension).filter(is_wanted) {
             edges.push(Object(class, DescriptorId(member), 0), extension, MEMBER);
         }
-        let stored = ctx.catalog.snapshot.stored_members(found.id);
-        let types = stored.types.iter().flat_map(|ty| [(TYPE, ty.id.0), (TYPE, ty.array_id.0)]);
-        let routines = stored.routines.iter().map(|routine| (PROC, routine.id.0));
-        for (class, member) in types.chain(routines).filter(is_wanted) {
+        let objects = stored.iter().flat_map(|id| match snapshot.get(*id) {
+            Some(Descriptor::Schema(_)) => vec![(NAMESPACE, id.0)],
+            Some(Descriptor::Routine(_)) => vec![(PROC, id.0)],
+            Some(Descriptor::Type(ty)) => vec![(TYPE, id.0), (TYPE, ty.array_id.0)],
+            _ => vec![(CLASS, id.0)],
+        });
+        for (class, member) in objects.filter(is_wanted) {
             edges.push(Object(class, DescriptorId(member), 0), extension, MEMBER);
         }
     }
