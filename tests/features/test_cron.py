@@ -163,8 +163,8 @@ def test_a_job_of_each_second_keeps_few_records(fresh_node):
 
 @pytest.mark.long
 def test_a_database_has_at_most_1000_jobs(db):
-    # The check of each row would only make the test slow.
-    db.execute("ALTER TABLE cron.job DISABLE TRIGGER check_row")
+    # The triggers for each row would only make the test slow.
+    db.execute("ALTER TABLE cron.job DISABLE TRIGGER check_row; ALTER TABLE cron.job DISABLE TRIGGER start_progress")
     db.execute("INSERT INTO cron.job (schedule, command, active) SELECT '@yearly', '', false FROM generate_series(1, 1000)")
     refused(db, "54000", "SELECT cron.schedule('@yearly', '')")
 

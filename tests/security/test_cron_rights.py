@@ -1,4 +1,4 @@
-"""A job of pg_cron has the rights of its role, and gives no role further ones (CR1, CR2)."""
+"""A job of pg_cron has the rights of its role, and gives no role further ones (CR1, CR2). A role holds up only its own jobs (CR7)."""
 
 import contextlib
 import json
@@ -143,3 +143,50 @@ def test_cr1_a_run_is_audited_as_its_role(start, tmp_path):
     eventually(lambda: audit.read_text().count(NOTE) >= 2)
     records = map(json.loads, audit.read_text().split("\n")[:-1])
     assert {it["class"] for it in records if it.get("user") == "ann"} == {"login", "write"}
+
+
+def test_cr7_only_a_superuser_locks_the_runs(log_in):
+    root, ann = log_in("root"), log_in("ann")
+    ann.execute("CREATE VIEW runs AS TABLE cron.job_run_details")
+    for target in "cron.job_run_details", "cron.job_run_details IN SHARE MODE", "runs IN EXCLUSIVE MODE":
+        refused(ann, "42501", f"SELECT; LOCK {target}")
+        root.execute(f"SELECT; LOCK {target}")
+    # pg_dump takes this one.
+    ann.execute("SELECT; LOCK cron.job_run_details IN ACCESS SHARE MODE")
+
+
+def test_cr7_a_row_with_the_id_of_another_job_does_not_move_that(log_in):
+    root, ann = log_in("root"), log_in("ann")
+    root.execute("GRANT INSERT ON cron.job TO ann")
+    job = one(root, "SELECT cron.schedule(%s, 'SELECT')", NEVER)
+    before = one(root, "SELECT done_until FROM cron.job_progress")
+    assert ann.execute(f"INSERT INTO cron.job (jobid, schedule, command) VALUES ({job}, '@daily', 'SELECT') ON CONFLICT (jobid) DO NOTHING").rowcount == 0
+    assert one(root, "SELECT done_until FROM cron.job_progress") == before
+
+
+@pytest.mark.long
+def test_cr7_one_role_does_not_get_all_places(log_in):
+    root, ann, bob = map(log_in, ("root", "ann", "bob"))
+    root.execute("SET CLUSTER SETTING cron.max_running_jobs = 4")
+    ann.execute("SELECT cron.schedule('1 seconds', 'SELECT pg_sleep(600)') FROM generate_series(1, 5)")
+    eventually(lambda: one(ann, "SELECT count(*) FROM cron.job_run_details") >= 3)
+    assert first_run(bob, each_second(bob, "SELECT")) == ("succeeded", "1 row")
+    assert one(ann, "SELECT count(*) FROM cron.job_run_details") == 3
+
+
+@pytest.mark.long
+def test_cr7_locked_runs_hold_up_no_other_role(log_in):
+    root, ann, bob = map(log_in, ("root", "ann", "bob"))
+    first_run(ann, each_second(ann, "SELECT"))
+    job = one(bob, "SELECT cron.schedule('n', %s, 'SELECT')", NEVER)
+    # Runs of two jobs that are long gone, and an open one with the id of bob's job.
+    root.execute(f"""INSERT INTO cron.job_run_details (jobid, username, end_time) VALUES (-1, 'ann', now()), (-2, 'bob', now()), ({job}, 'ann', NULL)""")
+    old = "SELECT jobid FROM cron.job_run_details WHERE jobid < 0 UNION ALL SELECT jobid FROM cron.job_progress WHERE jobid < 0"
+    with ann.transaction(force_rollback=True):
+        ann.execute("DELETE FROM cron.job_run_details")
+        root.execute("INSERT INTO cron.job_progress VALUES (-1, now() - interval '15 days'), (-2, now() - interval '15 days')")
+        bob.execute("SELECT cron.schedule('n', '1 seconds', 'SELECT')")
+        assert first_run(bob, job) == ("succeeded", "1 row")
+        assert root.execute(old).fetchall() == [(-1,), (-1,)]
+    root.execute("SELECT cron.unschedule(jobid) FROM cron.job")
+    eventually(lambda: not root.execute(old).fetchall() and one(root, "SELECT count(*) FROM cron.job_run_details WHERE end_time IS NULL") == 0)

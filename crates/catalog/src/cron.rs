@@ -42,6 +42,7 @@ const ROUTINES: &[&str] = &[
     "refuse_change",
     "schedule",
     "schedule_in_database",
+    "start_progress",
     "store_job",
     "unschedule",
 ];

@@ -162,11 +162,19 @@ BEGIN
     FROM (VALUES ('role', NEW.username, role_id), ('database', NEW.database, database_id)) v (kind, name, id)
     WHERE v.id IS NOT NULL
     ON CONFLICT DO NOTHING;
+    RETURN NEW;
+END $$;
+
+-- A new or changed job makes up for no earlier time. This comes after the row is written (CR7): with ON CONFLICT, check_row
+-- also gets rows that have the id of another role's job.
+CREATE FUNCTION cron.start_progress() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
     IF TG_OP = 'INSERT' OR NEW.jobid <> OLD.jobid OR NEW.schedule <> OLD.schedule OR NEW.active > OLD.active THEN
         INSERT INTO cron.job_progress AS p VALUES (NEW.jobid, clock_timestamp())
         ON CONFLICT (jobid) DO UPDATE SET done_until = greatest(p.done_until, excluded.done_until);
     END IF;
-    RETURN NEW;
+    RETURN NULL;
 END $$;
 
 -- After each statement that writes to cron.job.
@@ -353,6 +361,7 @@ BEGIN
 END $$;
 
 CREATE TRIGGER check_row BEFORE INSERT OR UPDATE ON cron.job FOR EACH ROW EXECUTE FUNCTION cron.check_row();
+CREATE TRIGGER start_progress AFTER INSERT OR UPDATE ON cron.job FOR EACH ROW EXECUTE FUNCTION cron.start_progress();
 CREATE TRIGGER finish_change AFTER INSERT OR UPDATE OR DELETE OR TRUNCATE ON cron.job
 FOR EACH STATEMENT EXECUTE FUNCTION cron.finish_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON cron.job_name
@@ -361,6 +370,7 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON cr
 FOR EACH STATEMENT EXECUTE FUNCTION cron.refuse_change();
 -- Dumps are often loaded with session_replication_role = replica.
 ALTER TABLE cron.job ENABLE ALWAYS TRIGGER check_row;
+ALTER TABLE cron.job ENABLE ALWAYS TRIGGER start_progress;
 ALTER TABLE cron.job ENABLE ALWAYS TRIGGER finish_change;
 ALTER TABLE cron.job_name ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE cron.job_progress ENABLE ALWAYS TRIGGER refuse_change;
@@ -376,4 +386,4 @@ USING (username = current_user AND (SELECT cron.has_own_name()));
 GRANT SELECT ON cron.job TO PUBLIC;
 GRANT SELECT, DELETE ON cron.job_run_details TO PUBLIC;
 REVOKE ALL ON FUNCTION cron.schedule_in_database, cron.alter_job, cron.follow_names, cron.check_job, cron.store_job,
-    cron.check_row, cron.finish_change, cron.refuse_change FROM PUBLIC;
+    cron.check_row, cron.start_progress, cron.finish_change, cron.refuse_change FROM PUBLIC;

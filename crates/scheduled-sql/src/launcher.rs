@@ -69,10 +69,17 @@ impl Worker for LauncherWorker {
 /// An active entry.
 struct Entry {
     schedule: String,
+    role: String,
     timetable: Timetable,
     due: Option<i64>,
     /// How often this launcher has started it.
     runs: usize,
+}
+
+/// A run that has one of the places.
+struct ActiveRun {
+    role: String,
+    canceled: CancellationToken,
 }
 
 struct Launcher {
@@ -83,8 +90,8 @@ struct Launcher {
     changes: u64,
     zone: TimeZone,
     entries: BTreeMap<i64, Entry>,
-    /// For each entry with a run: what cancels it.
-    running: BTreeMap<i64, CancellationToken>,
+    /// By the ids of their entries.
+    running: BTreeMap<i64, ActiveRun>,
     /// Each gives the id of its entry, and the time at which the command has ended. Dropping them stops the runs.
     ends: FuturesUnordered<BoxFuture<'static, (i64, Option<i64>)>>,
 }
@@ -94,9 +101,7 @@ impl Launcher {
         let node = self.service.node.clone();
         let mut schedules = node.durable_jobs.watch_schedules();
         // CR4: this node has the claim now, so the runs of earlier launchers commit nothing more.
-        if let Some(mut tables) = self.tables().await? {
-            tables.close_runs().await?;
-        }
+        self.close_runs().await?;
         let mut must_load = true;
         loop {
             let is_own = |it: &&Schedule| it.id().owner() == Some(self.extension.0);
@@ -120,13 +125,15 @@ impl Launcher {
             let is_near = next_due.is_some_and(|at| at - node.now() < NEAR);
             let has_work = must_load || is_near || self.entries.values().any(is_frequent);
             if self.running.is_empty() && !(is_enabled && has_work) {
+                // Some may have been locked at first, by a client or by a lost node.
+                self.close_runs().await?;
                 let next_due = if must_load { Some(node.now()) } else { next_due };
                 return Ok(Summary { changes: self.changes, next_due: next_due.map(exec::from_postgres) });
             }
             let until =
                 |at: i64| Duration::from_micros(u64::try_from(at - node.now()).unwrap_or(0)).min(TICK);
-            let has_room = is_enabled && self.running.len() < RUNNING_MAX.get();
-            let pause = next_due.filter(|_| has_room).map_or(TICK, until);
+            let startable = self.waiting().find(|(_, id)| is_enabled && self.has_place_for(*id));
+            let pause = startable.map_or(TICK, |(at, _)| until(at));
             tokio::select! {
                 biased;
                 Some((id, ended)) = self.ends.next() => self.note_end(id, ended.unwrap_or_else(|| node.now())),
@@ -139,6 +146,11 @@ impl Launcher {
     fn tables(&self) -> impl Future<Output = jobs::Result<Option<Tables>>> + use<> {
         let (service, extension, claim) = (self.service.clone(), self.extension, self.claim.clone());
         async move { Tables::open(&service, extension, claim).await }
+    }
+
+    async fn close_runs(&mut self) -> jobs::Result<()> {
+        let Some(mut tables) = self.tables().await? else { return Ok(()) };
+        tables.close_runs().await
     }
 
     /// Reads the entries, and cancels the runs of those that are gone or inactive. Returns whether nothing is left to do.
@@ -165,10 +177,11 @@ impl Launcher {
             };
             let due = timetable.next(from.max(entry.done_until), &self.zone);
             let runs = known.map_or(0, |known| known.runs);
-            self.entries.insert(entry.id, Entry { schedule: entry.schedule, timetable, due, runs });
+            self.entries
+                .insert(entry.id, Entry { schedule: entry.schedule, role: entry.role, timetable, due, runs });
         }
-        for (_, canceled) in self.running.iter().filter(|(id, _)| !self.entries.contains_key(*id)) {
-            canceled.cancel();
+        for (_, run) in self.running.iter().filter(|(id, _)| !self.entries.contains_key(*id)) {
+            run.canceled.cancel();
         }
 
         let problem = match (&tidied, zone.filter(|_| parsed.is_none())) {
@@ -197,10 +210,20 @@ impl Launcher {
         all.into_iter()
     }
 
+    /// CR7: the last quarter of the places is for roles without a run.
+    fn has_place_for(&self, id: i64) -> bool {
+        let places = RUNNING_MAX.get();
+        let free = places.saturating_sub(self.running.len());
+        let is_first = |entry: &Entry| self.running.values().all(|run| run.role != entry.role);
+        free > places.div_ceil(4) || (free > 0 && self.entries.get(&id).is_some_and(is_first))
+    }
+
     fn start_due(&mut self) {
         let now = self.service.node.now();
-        let room = RUNNING_MAX.get().saturating_sub(self.running.len());
-        for (at, id) in self.waiting().take_while(|(at, _)| *at <= now).take(room) {
+        for (at, id) in self.waiting().take_while(|(at, _)| *at <= now) {
+            if !self.has_place_for(id) {
+                continue;
+            }
             let Some(entry) = self.entries.get_mut(&id) else { continue };
             let canceled = CancellationToken::new();
             let task = RunTask {
@@ -214,7 +237,7 @@ impl Launcher {
             };
             entry.runs += 1;
             entry.due = entry.timetable.next(now, &self.zone);
-            self.running.insert(id, canceled);
+            self.running.insert(id, ActiveRun { role: entry.role.clone(), canceled });
             let task = self.service.node.env.spawn("scheduled SQL", task.run());
             self.ends.push(match planted::on(Bug::CronRunOutlastsClaim) {
                 true => Box::pin(async move { (id, task.await.ok()) }),

@@ -1,4 +1,4 @@
-//! Runs the jobs of the extension pg_cron. docs/internals/scheduled-sql.md has the invariants CR1 to CR6.
+//! Runs the jobs of the extension pg_cron. docs/internals/scheduled-sql.md has the invariants CR1 to CR7.
 //!
 //! ```text
 //!   commit ──► schedule of the database ──► launcher: a durable job ──► run: a session of the owner
@@ -26,7 +26,7 @@ use jobs::Kinds;
 pub use recent::{RecentRun, recent_runs};
 
 base::threshold! {
-    /// How many jobs of pg_cron run at once for one database. Further ones wait.
+    /// How many jobs of pg_cron run at once for one database. The last quarter is for roles without a running job.
     RUNNING_MAX: usize = 32, Count "cron.max_running_jobs", settable 1..=1_000;
     /// How many runs of each job `cron.job_run_details` keeps.
     RUNS_KEPT: usize = 1_000, Count "cron.max_run_details", settable 10..=100_000;

@@ -24,24 +24,20 @@ pub const SETTINGS: &[(&str, &str)] = &[
     ("transaction_timeout", "0"),
 ];
 
-/// CR4. The caller adds which runs it means.
+/// CR4. The caller adds which runs it means, and skips those that a client has locked (CR7).
 const CLOSE_RUNS: &str = "
     UPDATE cron.job_run_details SET status = 'failed', end_time = clock_timestamp(),
         return_message = 'the run was interrupted, for example by the loss of its node, and may have committed'
     WHERE runid IN (SELECT runid FROM cron.job_run_details WHERE end_time IS NULL";
 
 const ENTRIES: &str = "
-    SELECT j.jobid, j.schedule, p.done_until FROM cron.job j JOIN cron.job_progress p ON p.jobid = j.jobid
-    WHERE j.active";
+    SELECT j.jobid, j.schedule, j.username, p.done_until
+    FROM cron.job j JOIN cron.job_progress p ON p.jobid = j.jobid WHERE j.active";
 
-const REMOVE_ORPHANS: &str = "
-    WITH gone AS (
-        DELETE FROM cron.job_progress WHERE jobid IN (
-            SELECT p.jobid FROM cron.job_progress p
-            WHERE p.done_until < now() - interval '14 days' AND NOT EXISTS (SELECT FROM cron.job j WHERE j.jobid = p.jobid)
-            LIMIT 100)
-        RETURNING jobid)
-    DELETE FROM cron.job_run_details WHERE jobid IN (SELECT jobid FROM gone)";
+/// The ids of entries that are long gone.
+const ORPHANS: &str = "
+    SELECT p.jobid FROM cron.job_progress p
+    WHERE p.done_until < now() - interval '14 days' AND NOT EXISTS (SELECT FROM cron.job j WHERE j.jobid = p.jobid)";
 
 const READ_ENTRY: &str = "
     SELECT j.command, j.username, j.database, r.id, d.id
@@ -67,6 +63,7 @@ const REMOVE_OLD_RUNS: &str = "
 pub struct StoredEntry {
     pub id: i64,
     pub schedule: String,
+    pub role: String,
     /// Only a later time starts a run.
     pub done_until: i64,
 }
@@ -106,7 +103,7 @@ impl Tables {
         Ok(Some(Tables { node: service.node.clone(), database: cron.extension.database, session }))
     }
 
-    /// Marks the runs of earlier launchers as failed.
+    /// Marks all runs without an end as failed. Call it while the launcher has none.
     pub async fn close_runs(&mut self) -> Result<()> {
         Ok(self.session.run_alone(&format!("{CLOSE_RUNS} FOR UPDATE SKIP LOCKED)")).await?)
     }
@@ -114,7 +111,18 @@ impl Tables {
     /// Follows renamed and dropped roles and databases, and removes the runs of entries that are long gone.
     pub async fn tidy(&mut self) -> Result<()> {
         self.session.run_alone("SELECT cron.follow_names()").await?;
-        Ok(self.session.run_alone(REMOVE_ORPHANS).await?)
+        // No run starts meanwhile, so these wait for no client (CR7).
+        let runs = format!(
+            "DELETE FROM cron.job_run_details WHERE runid IN (
+                 SELECT runid FROM cron.job_run_details WHERE jobid IN ({ORPHANS} LIMIT 100) FOR UPDATE SKIP LOCKED)"
+        );
+        let progress = format!(
+            "DELETE FROM cron.job_progress WHERE jobid IN (
+                 {ORPHANS} AND NOT EXISTS (SELECT FROM cron.job_run_details r WHERE r.jobid = p.jobid)
+                 LIMIT 100 FOR UPDATE SKIP LOCKED)"
+        );
+        self.session.run_alone(&runs).await?;
+        Ok(self.session.run_alone(&progress).await?)
     }
 
     /// The active entries, and the name of their time zone.
@@ -124,9 +132,12 @@ impl Tables {
         let zone = self.session.run("SELECT current_setting($1, true)", vec![text(TIME_ZONE)]).await?;
         self.commit().await?;
         let entry = |row: &Vec<Datum>| match &row[..] {
-            [Datum::Int8(id), schedule, Datum::TimestampTz(done_until)] => {
-                Ok(StoredEntry { id: *id, schedule: string(schedule), done_until: *done_until })
-            }
+            [Datum::Int8(id), schedule, role, Datum::TimestampTz(done_until)] => Ok(StoredEntry {
+                id: *id,
+                schedule: string(schedule),
+                role: string(role),
+                done_until: *done_until,
+            }),
             _ => Err(altered()),
         };
         let zone = zone.iter().flatten().next().map(string).filter(|name| !name.is_empty());
@@ -137,7 +148,8 @@ impl Tables {
     pub async fn start(&mut self, due: &Due, pid: Option<i32>) -> Result<Option<Started>> {
         self.begin().await?;
         // An earlier start or end of this entry may have had an unknown outcome.
-        self.session.run(&format!("{CLOSE_RUNS} AND jobid = $1)"), vec![number(due.entry)]).await?;
+        let close_runs = format!("{CLOSE_RUNS} AND jobid = $1 FOR UPDATE SKIP LOCKED)");
+        self.session.run(&close_runs, vec![number(due.entry)]).await?;
         let found =
             self.session.run(READ_ENTRY, vec![number(due.entry), text(&due.schedule), time(due.at)]).await?;
         let Some(row) = found.first() else { return self.commit().await.map(|()| None) };

@@ -42,6 +42,9 @@ impl Session {
             for table in tables {
                 self.add_locked(table, mode, &mut all)?;
             }
+            if !table_locks::is_weak(mode) {
+                self.require_owner_of_members(&all)?;
+            }
             self.lock_relations(&all, mode, wait).await?;
             let versions = self.versions();
             if versions.version == before.version {
@@ -98,6 +101,13 @@ impl Session {
             all.extend(with_descendants(catalog, used.table));
         }
         Ok(())
+    }
+
+    /// Each role may delete its own runs of pg_cron, and that privilege must not stop the jobs of the others (CR7).
+    fn require_owner_of_members(&mut self, relations: &[DescriptorId]) -> Result<()> {
+        let session = self.statement_session();
+        let mut members = relations.iter().filter(|id| session.catalog.snapshot.extension_of(**id).is_some());
+        members.try_for_each(|id| session.rights.require_owner(*id))
     }
 
     async fn lock_relations(&mut self, relations: &[DescriptorId], mode: Mode, wait: Wait) -> Result<()> {
