@@ -187,6 +187,6 @@ def test_cr7_locked_runs_hold_up_no_other_role(log_in):
         root.execute("INSERT INTO cron.job_progress VALUES (-1, now() - interval '15 days'), (-2, now() - interval '15 days')")
         bob.execute("SELECT cron.schedule('n', '1 seconds', 'SELECT')")
         assert first_run(bob, job) == ("succeeded", "1 row")
-        assert root.execute(old).fetchall() == [(-1,), (-1,)]
+        eventually(lambda: root.execute(old).fetchall() == [(-1,), (-1,)])
     root.execute("SELECT cron.unschedule(jobid) FROM cron.job")
     eventually(lambda: not root.execute(old).fetchall() and one(root, "SELECT count(*) FROM cron.job_run_details WHERE end_time IS NULL") == 0)

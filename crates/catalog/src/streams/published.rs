@@ -206,16 +206,17 @@ impl Snapshot {
         Ok(())
     }
 
-    /// A publication covers a table if it has the table or one above it. Only its list of tables has unlogged ones.
+    /// A publication covers a table if it has the table or one above it. Only its list of tables has unlogged ones,
+    /// and those of extensions: a subscriber with the rows of `cron.job` would run each job a second time (CR5).
     fn coverage<'a>(
         &'a self,
         publication: &'a PublicationDescriptor,
         table: &'a Arc<TableDescriptor>,
     ) -> Option<Coverage<'a>> {
-        let is_logged = !table.is_unlogged();
+        let is_ordinary = !table.is_unlogged() && self.extension_of(table.id).is_none();
         let has = |table: &TableDescriptor| {
             publication.tables.contains_key(&table.id)
-                || is_logged && (publication.all_tables || publication.schemas.contains_key(&table.schema))
+                || is_ordinary && (publication.all_tables || publication.schemas.contains_key(&table.schema))
         };
         let upwards = std::iter::once(table).chain(self.partitioned_ancestors(table)).enumerate();
         let highest = upwards.filter(|(_, table)| has(table)).last()?;
