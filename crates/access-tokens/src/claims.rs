@@ -58,13 +58,14 @@ pub(crate) fn subject(
     let granted: Vec<&str> = lists.flat_map(str::split_ascii_whitespace).collect();
     require(rule.token_scope.split_ascii_whitespace().all(|scope| granted.contains(&scope)), Refusal::Scope)?;
 
-    let named =
-        if rule.claim.starts_with('/') { claims.pointer(&rule.claim) } else { claims.get(&rule.claim) };
+    let claim = |name: &str| if name.starts_with('/') { claims.pointer(name) } else { claims.get(name) };
+    let named = claim(&rule.claim);
     require(named.is_some_and(|named| texts(named).any(|name| name == role)), Refusal::Role)?;
-    if matches!(rule.claim.as_str(), "email" | "/email") {
+    if rule.claim == "email" || rule.claim.ends_with("/email") {
         // Many issuers let users type any address. Some write this claim as a string.
         let is_true = |value: &Value| value.as_bool() == Some(true) || value.as_str() == Some("true");
-        require(claims.get("email_verified").is_none_or(is_true), Refusal::UnverifiedEmail)?;
+        let verified = claim(&format!("{}_verified", rule.claim));
+        require(verified.is_some_and(is_true), Refusal::UnverifiedEmail)?;
     }
 
     let subject = claims["sub"].as_str().unwrap_or_default();

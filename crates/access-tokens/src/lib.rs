@@ -81,7 +81,7 @@ pub enum Refusal {
     #[error("its claim does not name the role")]
     Role,
     /// The claim `email_verified`.
-    #[error("its email address is not verified")]
+    #[error("its claim email_verified is missing or not true")]
     UnverifiedEmail,
 }
 

@@ -125,6 +125,11 @@ async fn lg2_the_claim_of_the_rule_names_the_role() {
         ("/realm/roles", json!({ "sub": "7", "realm": { "roles": ["bob", "ann"] } }), Ok("7")),
         ("email", json!({ "email": "ann", "email_verified": true }), Ok("ann")),
         ("email", json!({ "email": "ann", "email_verified": false }), Err(Refusal::UnverifiedEmail)),
+        // These have logged in, although the issuer had not vouched for the address.
+        ("email", json!({ "email": "ann" }), Err(Refusal::UnverifiedEmail)),
+        ("/user/email", json!({ "user": { "email": "ann" } }), Err(Refusal::UnverifiedEmail)),
+        ("https://a/email", json!({ "https://a/email": "ann" }), Err(Refusal::UnverifiedEmail)),
+        ("/user/email", json!({ "user": { "email": "ann", "email_verified": "true" } }), Ok("ann")),
         ("name", json!({ "sub": null, "name": "ann" }), Err(Refusal::Subject)),
         ("name", json!({ "sub": "a\0b", "name": "ann" }), Err(Refusal::Subject)),
         ("name", json!({ "sub": "x".repeat(256), "name": "ann" }), Err(Refusal::Subject)),
