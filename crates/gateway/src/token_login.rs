@@ -14,6 +14,7 @@ use datum::{Error, Result};
 use exec::{Credentials, Startup};
 use futures::future::BoxFuture;
 use pgwire::messages::startup::Authentication;
+use security::Throttle;
 use security::hba::{Method, Rule, TokenRule};
 
 use crate::Gateway;
@@ -53,18 +54,18 @@ impl TokenLogin<'_> {
         let Startup { user, peer, .. } = self.startup;
         self.gateway.follow_rules();
         let verified = self.gateway.issuers.verify(self.options, token, user).await;
-        let is_unavailable = verified == Err(Refusal::KeysUnavailable);
+        let refusal = verified.as_ref().err().copied();
         let subject = match verified {
             Ok(_) if !admits(self.rule, user, self.credentials) => {
                 Err("the rule must list a superuser, or a member of one, by name".to_owned())
             }
             verified => verified.map_err(|refusal| refusal.to_string()),
         };
-        let delay = self.gateway.throttle.note(peer, user, subject.is_ok());
+        let delay = note_attempt(&self.gateway.throttle, peer, user, refusal, subject.is_ok());
         let method = if self.is_oauth() { "oauth" } else { "jwt" };
         let checked = subject.map(|subject| format!("{method}:{subject}")).map_err(|reason| {
             tracing::warn!(?user, peer, method, rule = self.rule.line, reason, "a token was refused");
-            if is_unavailable { keys_unavailable() } else { self.refusal() }
+            if refusal == Some(Refusal::KeysUnavailable) { keys_unavailable() } else { self.refusal() }
         });
         (checked, delay)
     }
@@ -128,6 +129,21 @@ pub fn admits(rule: &Rule, user: &str, credentials: &Credentials) -> bool {
     !credentials.reaches_superuser || rule.lists_by_name(user)
 }
 
+/// Returns the time for which the answer must wait. Without the keys nothing is known about the token, so that attempt
+/// neither counts as a failure nor clears earlier ones (LG4).
+fn note_attempt(
+    throttle: &Throttle,
+    peer: &str,
+    user: &str,
+    refusal: Option<Refusal>,
+    succeeded: bool,
+) -> Duration {
+    match refusal {
+        Some(Refusal::KeysUnavailable) => Duration::ZERO,
+        _ => throttle.note(peer, user, succeeded),
+    }
+}
+
 /// With this code, libpq tries the next host of its list.
 fn keys_unavailable() -> Error {
     Error::new(sqlstate::CANNOT_CONNECT_NOW, "this node cannot get the keys of the token's issuer")
@@ -155,5 +171,22 @@ impl Gateway {
         if let Some(security) = &self.config.security {
             self.issuers.follow(&security.rules());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The logins during an outage of the issuer counted as failures, and delayed those after it.
+    #[tokio::test]
+    async fn lg4_an_outage_of_the_issuer_leaves_the_throttle_as_it_is() {
+        let throttle = Throttle::default();
+        let millis = |refusal: Option<Refusal>| {
+            note_attempt(&throttle, "a:1", "ann", refusal, refusal.is_none()).as_millis()
+        };
+        let outage = Some(Refusal::KeysUnavailable);
+        assert_eq!([outage, outage, None].map(millis), [0, 0, 0]);
+        assert_eq!([Some(Refusal::Signature), outage, None].map(millis), [100, 0, 100]);
     }
 }
