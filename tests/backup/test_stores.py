@@ -51,7 +51,7 @@ def test_each_node_reaches_the_folder_of_another(cluster, tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("folder", [".", "data", "data/engine/x", "data/tmp", "data/x/../engine", "link", "file"])
+@pytest.mark.parametrize("folder", [".", "data", "data/engine/x", "data/tmp", "data/audit-spool", "data/x/../engine", "link", "file"])
 def test_the_folder_must_not_reach_the_files_of_the_node(tmp_path, folder):
     (tmp_path / "data").mkdir()
     (tmp_path / "link").symlink_to("data")

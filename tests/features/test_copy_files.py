@@ -71,6 +71,25 @@ def test_a_directory_with_the_key_of_the_store_is_not_read(start, files):
         assert refusal(session, "CREATE TABLE t (line text); COPY t FROM 'key'").sqlstate == "55000"
 
 
+@pytest.mark.parametrize("own", ["audit-file", "audit-store", "audit-store above", "hba-file", "linked key"])
+def test_a_directory_with_another_file_of_the_node_is_not_read(start, certs, files, tmp_path, own):
+    # A superuser could read the audit log, the rules for logins, and a key that was only linked into --certs-dir.
+    (files / "rows").write_text("hostssl all all all cert\n")
+    (files / "audit").mkdir()
+    if own == "linked key":
+        (certs.folder / "node.key").rename(files / "node.key")
+        (certs.folder / "node.key").symlink_to(files / "node.key")
+    flags = {
+        "audit-file": [f"--audit-file={files}/audit/records"],
+        "audit-store": [f"--audit-store={files}/audit"],
+        "audit-store above": [f"--audit-store={tmp_path}"],
+        "hba-file": [f"--hba-file={files}/rows"],
+    }
+    node = start(certs=certs, flags=["--external-io-dir", str(files), *flags.get(own, [])])
+    with node.connect() as session:
+        assert refusal(session, "CREATE TABLE t (line text); COPY t FROM 'rows'").sqlstate == "55000"
+
+
 def test_a_file_that_changes_is_not_loaded(reader, files):
     (files / "rows").write_text("1\tone\n")
     with reader.connect() as session, reader.connect() as other, concurrent.futures.ThreadPoolExecutor() as pool:

@@ -99,12 +99,13 @@ pub fn check_dir(dir: &Path, data_dir: &Path) -> Result<PathBuf> {
     }
     // If the data directory is unusable, opening it says why.
     let real = |path: &Path| real_path(path).unwrap_or_else(|_| path.to_owned());
-    let own = ["engine", "tmp"].map(|name| real(&data_dir.join(name)));
+    let own = ["engine", "tmp", audit_chain::SPOOL_FOLDER].map(|name| real(&data_dir.join(name)));
     if real(data_dir).starts_with(&dir) || own.iter().any(|own| own.starts_with(&dir) || dir.starts_with(own))
     {
-        return Err(
-            wrong("it must not contain the data directory, or be in its folders engine and tmp").into()
-        );
+        return Err(wrong(
+            "it must not contain the data directory, or be in its folders engine, tmp and audit-spool",
+        )
+        .into());
     }
     Ok(dir)
 }

@@ -244,8 +244,8 @@ impl NodeSettings {
     }
 }
 
-/// Checks that the start will not delete a file that an option names.
-fn check_paths(options: &StartOptions, data_dir: &Path) -> Result<()> {
+/// The files and folders of the node that options name by their paths.
+fn own_paths(options: &StartOptions) -> impl Iterator<Item = (&'static str, &Path)> {
     let paths = [
         ("audit-file", &options.audit_file),
         ("certs-dir", &options.certs_dir),
@@ -254,17 +254,30 @@ fn check_paths(options: &StartOptions, data_dir: &Path) -> Result<()> {
         ("hba-file", &options.hba_file),
         ("old-encryption-key-file", &options.old_encryption_key_file),
     ];
-    let mut given = paths.into_iter().filter_map(|(option, path)| Some((option, path.as_ref()?)));
-    given.try_for_each(|(option, path)| external_io::check_not_temporary(option, path, data_dir))
+    paths.into_iter().filter_map(|(option, path)| Some((option, path.as_deref()?)))
 }
 
-/// Whether COPY could read a key or a secret below `--external-io-dir`. Such a node still starts, as it did in 0.5.
+/// Checks that the start will not delete a file that an option names.
+fn check_paths(options: &StartOptions, data_dir: &Path) -> Result<()> {
+    own_paths(options).try_for_each(|(option, path)| external_io::check_not_temporary(option, path, data_dir))
+}
+
+/// Whether COPY could read a file of the node below `--external-io-dir`. Such a node still starts, as it did in 0.5.
 fn exposes_secrets(dir: &Path, options: &StartOptions, secrets: Option<&Source>) -> bool {
-    let files =
-        [&options.certs_dir, &options.config, &options.encryption_key_file, &options.old_encryption_key_file];
-    let secrets = secrets.map(crate::secrets::path_of);
-    files.into_iter().flatten().any(|path| external_io::is_within(path, dir))
-        || secrets.is_some_and(|path| external_io::is_within(path, dir) || external_io::is_within(dir, path))
+    // A certificate or its key may be a link that leads out of its folder.
+    let entries = options.certs_dir.iter().filter_map(|folder| std::fs::read_dir(folder).ok()).flatten();
+    let mut certificates = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_file());
+    // These have files at any depth.
+    let trees = [
+        secrets.map(crate::secrets::path_of),
+        options.audit_store.as_deref().and_then(external_io::local_path),
+    ];
+    own_paths(options).any(|(_, path)| external_io::is_within(path, dir))
+        || certificates.any(|path| external_io::is_within(&path, dir))
+        || trees
+            .into_iter()
+            .flatten()
+            .any(|tree| external_io::is_within(tree, dir) || external_io::is_within(dir, tree))
 }
 
 fn check_audit_store(url: &str, has_secrets: bool, data_dir: &Path) -> Result<()> {

@@ -37,7 +37,7 @@ pub struct Config {
     pub secrets: security::secrets::Secrets,
     /// The directory of `nodelocal://` URLs. Without it this node has none.
     pub external_io_dir: Option<PathBuf>,
-    /// Keys or secrets of the node are in that directory, so COPY reads no file.
+    /// Keys, rules, audit records or other files of the node are in that directory, so COPY reads no file.
     pub external_io_has_secrets: bool,
     /// Where subscriptions and changefeeds may connect. Without a list: nowhere, unless the node is insecure.
     pub allowed_destinations: Option<outbound::Destinations>,

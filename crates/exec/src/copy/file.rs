@@ -24,7 +24,7 @@ impl Session {
         let Some(root) = &node.config.external_io_dir else {
             let message = "COPY from a file needs --external-io-dir at this node";
             return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-                .detail("The keys, certificates, secrets and configuration file of the node must be outside of it.")
+                .detail("The keys, certificates, secrets, rules, configuration and audit log of the node must be outside of it.")
                 .hint("Use STDIN, or psql's \\copy command."));
         };
         let name = name_below(root, path)?;
