@@ -107,6 +107,27 @@ def restored(node, url, name, option=NAMED):
     return one(node, f"SELECT count(*) FROM {name}").count
 
 
+def test_the_history_leaves_out_only_the_schedule_without_its_secret(start, secrets, external):
+    # The whole statement failed.
+    node = start(flags=[*secrets.flags, *external])
+    node.sql(TABLE)
+    node.sql(SCHEDULE.format("nodelocal://1/named"))
+    node.sql("CREATE SCHEDULE plain FOR BACKUP TABLE t INTO 'nodelocal://1/plain' RECURRING '@every 1s'")
+    eventually(lambda: len(node.sql("SELECT FROM holdfast_schedules WHERE restorable_until IS NOT NULL")) == 2, 120, "full backups")
+    # The node forgets the value.
+    node.stop()
+    (secrets.path / "sql/backup").unlink()
+    node.start()
+    node.sql("DELETE FROM t WHERE id <= 20")
+    eventually(lambda: [event for event in run(node, "SHOW BACKUP HISTORY") if event.rows_deleted == 20], 120, "the event")
+    warnings = []
+    run(node, "SHOW BACKUP HISTORY", notices=warnings)
+    [warning] = warnings
+    assert warning.startswith('the backups of schedule "s" are not listed: ') and "sql/backup" in warning
+    node.sql("DROP SCHEDULE plain")
+    refused(node, "58030", "sql/backup", "SHOW BACKUP HISTORY")
+
+
 @pytest.mark.long
 def test_se1_the_cluster_stores_no_value_and_no_key(start, secrets, external, tmp_path):
     secrets.put("sql/bucket", keys(ADMIN_SECRET))

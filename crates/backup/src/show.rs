@@ -76,35 +76,68 @@ impl Service {
         &self,
         from: Option<backups::Collection>,
         table: Option<Vec<String>>,
-    ) -> Result<Vec<HistoryEvent>> {
-        let mut collections = Vec::new();
-        match &from {
-            Some(from) => collections.push((self.open(from).await?.1, None)),
-            None => {
-                for schedule in
-                    self.node().durable_jobs.read_schedules().await?.iter().filter(|it| it.kind() == BACKUP)
-                {
-                    let State { target, owner, .. } = State::decode(&schedule.state)?;
-                    let location = self.locate(&target.destination).await?;
-                    collections.push((self.unlock(&location, &target.key).await?, Some(owner)));
-                }
-            }
-        }
-        if collections.is_empty() {
-            let (message, hint) =
-                ("there is no schedule of backups", "Name the backups: SHOW BACKUP HISTORY IN 'URL'.");
-            return Err(failed(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message, hint));
-        }
+    ) -> Result<(Vec<HistoryEvent>, Vec<datum::Error>)> {
+        let wanted = table.as_deref().unwrap_or_default();
         let mut events = Vec::new();
-        for (collection, owner) in &collections {
-            add_events(collection, *owner, table.as_deref().unwrap_or_default(), &mut events).await?;
-        }
+        let warnings = match &from {
+            Some(from) => {
+                let (_, collection) = self.open(from).await?;
+                add_events(&collection, None, wanted, &mut events).await?;
+                Vec::new()
+            }
+            None => self.add_events_of_schedules(wanted, &mut events).await?,
+        };
         // Of several backups of one event, the one that comes nearest to it counts.
         events.sort_by(|a, b| {
             (a.at, &a.object, &a.event, b.moment_before).cmp(&(b.at, &b.object, &b.event, a.moment_before))
         });
         events.dedup_by(|a, b| (a.at, &a.object, &a.event) == (b.at, &b.object, &b.event));
-        Ok(events)
+        Ok((events, warnings))
+    }
+
+    /// Returns a warning for each schedule whose backups cannot be read. It fails only if that is so for all of them.
+    async fn add_events_of_schedules(
+        &self,
+        wanted: &[String],
+        events: &mut Vec<HistoryEvent>,
+    ) -> Result<Vec<datum::Error>> {
+        let mut schedules = self.node().durable_jobs.read_schedules().await?;
+        schedules.retain(|it| it.kind() == BACKUP);
+        if schedules.is_empty() {
+            let (message, hint) =
+                ("there is no schedule of backups", "Name the backups: SHOW BACKUP HISTORY IN 'URL'.");
+            return Err(failed(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message, hint));
+        }
+        let mut warnings = Vec::new();
+        for schedule in &schedules {
+            let count_before = events.len();
+            let Err(error) = self.add_events_of_schedule(&schedule.state, wanted, events).await else {
+                continue;
+            };
+            if warnings.len() + 1 == schedules.len() {
+                return Err(error);
+            }
+            events.truncate(count_before);
+            let mut warning = error.into_sql();
+            let fields = warning.fields_mut();
+            fields.code = sqlstate::WARNING;
+            fields.message =
+                format!("the backups of schedule \"{}\" are not listed: {}", schedule.name(), fields.message);
+            warnings.push(warning);
+        }
+        Ok(warnings)
+    }
+
+    async fn add_events_of_schedule(
+        &self,
+        state: &[u8],
+        wanted: &[String],
+        events: &mut Vec<HistoryEvent>,
+    ) -> Result<()> {
+        let State { target, owner, .. } = State::decode(state)?;
+        let location = self.locate(&target.destination).await?;
+        let collection = self.unlock(&location, &target.key).await?;
+        add_events(&collection, Some(owner), wanted, events).await
     }
 }
 

@@ -86,7 +86,7 @@ impl Backups for Service {
         &self,
         from: Option<backups::Collection>,
         table: Option<Vec<String>>,
-    ) -> BoxFuture<'_, datum::Result<Vec<HistoryEvent>>> {
+    ) -> BoxFuture<'_, datum::Result<(Vec<HistoryEvent>, Vec<datum::Error>)>> {
         statement(self.list_history(from, table))
     }
 

@@ -55,11 +55,12 @@ pub trait Backups: Send + Sync {
     ) -> BoxFuture<'_, Result<Vec<BackedUpObject>>>;
 
     /// SHOW BACKUP HISTORY. Without `from` it is that of all schedules. `table` has one to three parts, as written.
+    /// Also returns a warning for each schedule whose backups cannot be read.
     fn history(
         &self,
         from: Option<Collection>,
         table: Option<Vec<String>>,
-    ) -> BoxFuture<'_, Result<Vec<HistoryEvent>>>;
+    ) -> BoxFuture<'_, Result<(Vec<HistoryEvent>, Vec<datum::Error>)>>;
 
     /// The role of the cluster now.
     fn standby(&self) -> BoxFuture<'_, Result<StandbyStatus>>;

@@ -125,7 +125,7 @@ impl Backups for Fake {
         &self,
         from: Option<Collection>,
         table: Option<Vec<String>>,
-    ) -> BoxFuture<'_, Result<Vec<HistoryEvent>>> {
+    ) -> BoxFuture<'_, Result<(Vec<HistoryEvent>, Vec<Error>)>> {
         let at = Timestamp::new(1_700_000_000_000_002_000, 0);
         let event = HistoryEvent {
             at,
@@ -135,7 +135,7 @@ impl Backups for Fake {
             rows_deleted: None,
             moment_before: at.prev(),
         };
-        self.answer(format!("{} {table:?}", from.is_some()), Ok(vec![event]))
+        self.answer(format!("{} {table:?}", from.is_some()), Ok((vec![event], Vec::new())))
     }
 
     fn standby(&self) -> BoxFuture<'_, Result<exec::backups::StandbyStatus>> {

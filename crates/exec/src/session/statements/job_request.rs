@@ -244,7 +244,11 @@ impl JobRequest {
                     Some(_) => Some(self.collection().await?),
                     None => None,
                 };
-                rows(&node.backups()?.history(from, table.clone()).await?, job_rows::event)
+                let (events, warnings) = node.backups()?.history(from, table.clone()).await?;
+                for warning in warnings {
+                    self.session.shared.notice(Severity::Warning, warning);
+                }
+                rows(&events, job_rows::event)
             }
             C::ShowConnections => {
                 rows(&node.external_connections()?.connections().await?, job_rows::connection)
