@@ -134,6 +134,8 @@ impl Service {
     /// All up to the publication. Returns the warnings.
     async fn copy_template(&self, job: &Run, plan: Option<Plan>) -> Result<Vec<datum::Error>> {
         let (node, input) = (self.node(), self.template(job.id(), job.details()).await?);
+        // Before the rows, which take long: a sequence that the template uses meanwhile would skip values in the copy.
+        let source = restore::with_sequences(node, &input.source, input.read_ts).await?;
         let plan = match plan {
             Some(plan) => plan,
             None => {
@@ -167,7 +169,7 @@ impl Service {
         let within = within(move |txn, warnings: &Vec<datum::Error>| {
             saver.commit_in(txn, encode(&Checkpoint::Published(warnings.iter().map(Problem::from).collect())))
         });
-        Ok(restore::publish(node, &input.source, &input.options, &plan, &within).await?)
+        Ok(restore::publish(node, &source, &input.options, &plan, &within).await?)
     }
 
     /// Copies a span of the template, without the tables that hold OIDs.

@@ -54,7 +54,7 @@ use selection::Selection;
 pub use standby::check_followed;
 pub use steps::{abandon, check, prepare, publish};
 pub use stored_oids::StoredOids;
-pub use template::{DatabaseCopy, RewrittenTables, template_at};
+pub use template::{DatabaseCopy, RewrittenTables, template_at, with_sequences};
 
 /// A backup at the moment that is restored.
 #[derive(Clone)]

@@ -138,16 +138,31 @@ impl RewrittenTables {
     }
 }
 
-/// A template at one moment, without its rows (DC1).
+/// A template at one moment, without its rows and the states of its sequences (DC1).
 ///
 /// # Errors
 /// 3D000 if it did not exist then; those of a read at that time.
 pub fn template_at(node: &Node, template: DescriptorId, at: Timestamp) -> BoxFuture<'_, Result<Source>> {
     Box::pin(async move {
         let then = node.catalog_at(at).await?;
-        let mut source = source_of(&then, template)?;
+        source_of(&then, template)
+    })
+}
+
+/// Adds the states of the sequences to the result of [`template_at`]. Only the publication needs them, and each may
+/// cost a round trip.
+///
+/// # Errors
+/// Those of a read at that time.
+pub fn with_sequences<'a>(
+    node: &'a Node,
+    template: &'a Source,
+    at: Timestamp,
+) -> BoxFuture<'a, Result<Source>> {
+    Box::pin(async move {
+        let catalog = &template.catalog;
         let sequences: Vec<_> =
-            source.catalog.descriptors().filter_map(|(id, _)| then.sequence_by_id(id)).collect();
+            catalog.descriptors().filter_map(|(id, _)| catalog.sequence_by_id(id)).collect();
         let wanted: Vec<Key> = sequences.iter().map(|sequence| keys::sequence(sequence.counter)).collect();
         let mut txn = node.coordinator.read_at(at).await?;
         let mut states = txn.get(&wanted, None).await?;
@@ -162,6 +177,7 @@ pub fn template_at(node: &Node, template: DescriptorId, at: Timestamp) -> BoxFut
                 states = present;
             }
         }
+        let mut source = template.clone();
         source
             .system_keys
             .extend(wanted.into_iter().zip(states).filter_map(|(key, state)| Some((key, state?))));
