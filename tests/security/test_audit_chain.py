@@ -114,6 +114,8 @@ def test_au3_clients_go_on_in_an_outage_and_a_crash_loses_no_spooled_record(star
     assert status == 0 and "crashed after" in said and "began after a crash, running at" in said, said
     assert len(re.findall(r"public\.during_", "".join(segments(bucket).values()))) == 20
     assert ADMIN_SECRET not in node.log.read_text()
+    [silent] = problems(bucket.url("audit"), "--nodes", "1,2")
+    assert re.fullmatch(r"node 2 of cluster \w+ has no segment", silent)
 
     node.kill()
     eventually(lambda: problems(bucket.url("audit"), "--max-lag", "1s"), interval=0.5)

@@ -31,7 +31,7 @@ impl Chain {
     /// records for an [`Uploader`](crate::Uploader).
     pub fn new(node: NodeId, run_ms: u64, is_uploaded: bool) -> Chain {
         Chain {
-            id: format!("node{}-{}-{:03}", node.0, time_of((run_ms / 1_000) as i64), run_ms % 1_000),
+            id: format!("{}{}-{:03}", id_prefix(node), time_of((run_ms / 1_000) as i64), run_ms % 1_000),
             state: Mutex::new(Batch {
                 lines: String::new(),
                 records: 0,
@@ -78,6 +78,11 @@ impl Chain {
         let rest = Batch { lines: String::new(), records: 0, number: state.number, last: state.last.clone() };
         std::mem::replace(&mut *state, rest)
     }
+}
+
+/// How the id of each chain of a node begins.
+pub(crate) fn id_prefix(node: NodeId) -> String {
+    format!("node{}-", node.0)
 }
 
 impl std::fmt::Debug for Chain {

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead};
 use std::time::Duration;
 
+use base::NodeId;
 use bytes::Bytes;
 use external_storage::{Error, Store, Versions};
 use futures::{StreamExt as _, stream};
 
+use crate::chain::id_prefix;
 use crate::checker::Checker;
 use crate::format::{Kind, Link, Mark, SegmentName, seconds_of};
 
@@ -23,6 +25,14 @@ pub struct VerifyOptions {
     pub last: Option<Duration>,
     /// These chains may lack their ends, or be missing altogether.
     pub lost: Vec<String>,
+    /// Each cluster in the store must have a segment of at most `lag_max` from each of these nodes.
+    pub nodes: Vec<NodeId>,
+}
+
+impl VerifyOptions {
+    fn is_recent(&self, end: &Mark) -> bool {
+        seconds_of(&end.time) >= Some(self.now.saturating_sub_unsigned(self.lag_max.as_secs()))
+    }
 }
 
 /// What was found. Its texts may have names that anybody who can write to the store has chosen.
@@ -73,6 +83,7 @@ pub async fn verify(store: &dyn Store, options: &VerifyOptions) -> Result<Report
         let checker = check_chain(store, &chain, segments, earlier == 0).await?;
         checked.push((cluster, chain, checker));
     }
+    report.problems.extend(silent_nodes(&checked, options));
     let present: BTreeSet<String> = checked.iter().map(|(_, chain, _)| chain.clone()).collect();
     let followed: BTreeSet<String> =
         checked.iter().filter_map(|(_, _, checker)| checker.start.as_ref()?.follows.clone()).collect();
@@ -84,13 +95,12 @@ pub async fn verify(store: &dyn Store, options: &VerifyOptions) -> Result<Report
         {
             report.problems.push(format!("chain {earlier} is missing: chain {chain} follows it"));
         }
-        let is_recent = |end: &Mark| {
-            seconds_of(&end.time) >= Some(options.now.saturating_sub_unsigned(options.lag_max.as_secs()))
-        };
         let state = match &checker.end {
             Some(Mark { mark: Kind::Stop, time, .. }) => format!("stopped at {time}"),
             Some(Mark { mark: Kind::Crash, time, .. }) => format!("crashed after {time}"),
-            Some(end) if is_recent(end) && !followed.contains(&chain) => format!("running at {}", end.time),
+            Some(end) if options.is_recent(end) && !followed.contains(&chain) => {
+                format!("running at {}", end.time)
+            }
             end => {
                 let time = end.as_ref().map_or(String::new(), |end| format!(", at {}", end.time));
                 let after = format!("after record {}{time}", checker.number.unwrap_or_default());
@@ -146,6 +156,26 @@ impl Report {
         self.records += checker.records;
         self.problems.extend(checker.problems.iter().map(|problem| format!("chain {chain}: {problem}")));
     }
+}
+
+/// No chain names the newest one of a node, so only the time of the node's last mark shows that it was removed.
+fn silent_nodes(checked: &[(String, String, Checker)], options: &VerifyOptions) -> Vec<String> {
+    let clusters: BTreeSet<&String> = checked.iter().map(|(cluster, ..)| cluster).collect();
+    let mut problems = Vec::new();
+    for cluster in clusters {
+        for node in &options.nodes {
+            let prefix = id_prefix(*node);
+            let own = checked.iter().filter(|(of, chain, _)| of == cluster && chain.starts_with(&prefix));
+            let ends = own.filter_map(|(.., checker)| checker.end.as_ref());
+            let lack = match ends.max_by_key(|end| seconds_of(&end.time)) {
+                Some(end) if options.is_recent(end) => continue,
+                Some(end) => format!("no segment after {}", end.time),
+                None => "no segment".to_owned(),
+            };
+            problems.push(format!("node {} of cluster {cluster} has {lack}", node.0));
+        }
+    }
+    problems
 }
 
 async fn check_chain(

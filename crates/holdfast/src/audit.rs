@@ -37,6 +37,9 @@ pub struct AuditVerifyOptions {
     /// Chains that may lack their ends or be missing, such as that of a machine that is gone.
     #[arg(long, value_name = "CHAIN,...", value_delimiter = ',')]
     lost: Vec<String>,
+    /// Nodes that are running, and so must have a segment within --max-lag. This shows that a newest chain was removed.
+    #[arg(long, value_name = "ID,...", value_delimiter = ',')]
+    nodes: Vec<u64>,
     #[command(flatten)]
     bucket: BucketOptions,
 }
@@ -65,8 +68,14 @@ pub fn run(AuditCommand::Verify(options): AuditCommand) -> Result<()> {
 }
 
 fn verify_file(options: &AuditVerifyOptions) -> Result<Report> {
-    if options.last.is_some() || options.max_lag.is_some() || !options.lost.is_empty() {
-        return Err(WrongOption("--last, --max-lag and --lost do not apply to a file".to_owned()).into());
+    if options.last.is_some()
+        || options.max_lag.is_some()
+        || !options.lost.is_empty()
+        || !options.nodes.is_empty()
+    {
+        return Err(
+            WrongOption("--last, --max-lag, --lost and --nodes do not apply to a file".to_owned()).into()
+        );
     }
     let checked =
         File::open(&options.url).and_then(|file| audit_chain::verify_file(&mut BufReader::new(file)));
@@ -80,6 +89,7 @@ async fn verify_store(options: AuditVerifyOptions) -> Result<Report> {
         lag_max: duration("max-lag", options.max_lag.as_deref().unwrap_or("1min"))?,
         last: options.last.as_deref().map(|text| duration("last", text)).transpose()?,
         lost: options.lost,
+        nodes: options.nodes.into_iter().map(base::NodeId).collect(),
     };
     let (proxy, secrets) = options.bucket.read(&env)?;
     let store = open_store(&env, &options.url, None, proxy, secrets)?;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use audit_chain::{Archive, Chain, Report, Uploader, VerifyOptions, verify, verify_file};
 use base::NodeId;
 use base::encoding::Hex;
+use base::env::{Env, PhysicalClock};
 use base::metrics::Registry;
 use bytes::Bytes;
 use external_storage::{Entry, Error, MemoryStore, Store};
@@ -51,7 +52,21 @@ impl Store for Bucket {
     }
 }
 
+/// Seconds since 1970.
+struct StoppedClock(u64);
+
+impl PhysicalClock for StoppedClock {
+    fn wall(&self) -> u64 {
+        self.0 * 1_000_000_000
+    }
+
+    fn monotonic(&self) -> Duration {
+        Duration::ZERO
+    }
+}
+
 struct Site {
+    env: Env,
     bucket: Arc<Bucket>,
     dir: tempfile::TempDir,
     keys: Vec<Secret>,
@@ -67,7 +82,13 @@ struct Run {
 
 impl Site {
     fn new() -> Site {
-        Site { bucket: Arc::default(), dir: tempfile::tempdir().unwrap(), keys: Vec::new(), runs: 0 }
+        Site {
+            env: base::env::os::env(),
+            bucket: Arc::default(),
+            dir: tempfile::tempdir().unwrap(),
+            keys: Vec::new(),
+            runs: 0,
+        }
     }
 
     /// With one chain of three segments, which have three records each.
@@ -89,13 +110,19 @@ impl Site {
         let spool = self.dir.path().join("spool");
         let archive = Archive { store: self.bucket.clone(), spool, keys: self.keys.clone() };
         let (metrics, stop) = (Registry::default(), CancellationToken::new());
-        let uploader = Uploader::new(base::env::os::env(), 7, chain.clone(), archive, &metrics);
+        let uploader = Uploader::new(self.env.clone(), 7, chain.clone(), archive, &metrics);
         Run { chain, metrics, task: tokio::spawn(uploader.run(stop.clone())), stop }
     }
 
     fn options() -> VerifyOptions {
         let now = (base::env::os::env().clock().wall() / 1_000_000_000) as i64;
-        VerifyOptions { now, lag_max: Duration::from_secs(3_600), last: None, lost: Vec::new() }
+        VerifyOptions {
+            now,
+            lag_max: Duration::from_secs(3_600),
+            last: None,
+            lost: Vec::new(),
+            nodes: Vec::new(),
+        }
     }
 
     async fn verify(&self) -> Report {
@@ -191,6 +218,22 @@ async fn au2_a_missing_end_and_a_missing_chain_show() {
     assert!(
         site.problems(&VerifyOptions { lost: vec![FIRST.to_owned()], ..Site::options() }).await.is_empty()
     );
+}
+
+/// The chain before it has ended in order, so nothing showed its removal.
+#[tokio::test(start_paused = true)]
+async fn the_removal_of_the_newest_chain_shows_for_a_node_that_must_run() {
+    let mut site = Site::new();
+    for wall_seconds in [1_000, 9_000] {
+        site.env = base::env::os::env().with_clock(Arc::new(StoppedClock(wall_seconds)));
+        site.start().stop().await;
+    }
+    let expecting = |nodes: &[NodeId]| VerifyOptions { now: 9_010, nodes: nodes.to_vec(), ..Site::options() };
+    let silent = |node: u64, since: &str| format!("node {node} of cluster {:032x} has no segment{since}", 7);
+    assert_eq!(site.problems(&expecting(&[NodeId(1), NodeId(2)])).await, [silent(2, "")]);
+    site.bucket.delete(&site.segments().await[1].0).await.unwrap();
+    assert!(site.problems(&expecting(&[])).await.is_empty());
+    assert_eq!(site.problems(&expecting(&[NodeId(1)])).await, [silent(1, " after 19700101T001640Z")]);
 }
 
 #[tokio::test(start_paused = true)]
