@@ -3,6 +3,7 @@
 //! After a problem it goes on from what the next intact line says, so one change is reported once.
 
 use crate::format::{FORMAT, Kind, Link, MARK_START, Mark, NO_HASH, SegmentName, intact_hash};
+use crate::planted::{self, Bug};
 
 pub(crate) struct Checker {
     chain: String,
@@ -129,6 +130,9 @@ impl Checker {
 
     /// An intact line says that the record before it has this number and hash.
     fn reach(&mut self, number: u64, hash: &str) {
+        if planted::on(Bug::RecordsUnlinked) {
+            return;
+        }
         match self.number {
             Some(seen) if seen < number => {
                 self.problems.push(format!("{} missing", records(seen + 1, number, "is", "are")));

@@ -13,6 +13,7 @@
 mod chain;
 mod checker;
 mod format;
+pub mod planted;
 mod spool;
 mod upload;
 mod verify;

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use security::sealing::{self, Keystream, Secret};
 
 use crate::format::{Kind, Link, MARK_START, Mark, SegmentName, intact_hash, seconds_of};
+use crate::planted::{self, Bug};
 
 /// The name of the spool in the data directory.
 pub const FOLDER: &str = "audit-spool";
@@ -64,6 +65,7 @@ impl Spool {
         }
         // If this fails, `verify` reports the missing end.
         if let Some(chain) = &remains.last_chain
+            && !planted::on(Bug::CrashLeavesNoMark)
             && let Ok(Some(name)) = self.reopen(&remains.segments, chain)
         {
             remains.segments.retain(|(other, _)| *other != name);
@@ -114,7 +116,8 @@ impl Spool {
     /// crash came before its first line.
     pub fn load(&self, name: &SegmentName) -> io::Result<Option<String>> {
         let bytes = std::fs::read(self.path(name))?;
-        let Some((salt, stored)) = bytes.split_at_checked(SALT_BYTES).filter(|(_, rest)| !rest.is_empty())
+        let Some((salt, stored)) =
+            bytes.split_at_checked(SALT_BYTES).filter(|(_, rest)| rest.len() >= MARK_START.len())
         else {
             return Ok(None);
         };

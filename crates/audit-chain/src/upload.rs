@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::chain::Chain;
 use crate::format::{FORMAT, Kind, Mark, NO_HASH, SegmentName, time_of};
+use crate::planted::{self, Bug};
 use crate::spool::{Remains, Spool, SpoolFile};
 
 const SEGMENT_TIME: Duration = Duration::from_secs(10);
@@ -270,6 +271,10 @@ impl Uploader {
                 None => return,
             },
         };
+        if planted::on(Bug::RemoveBeforeUpload) {
+            let name = waiting.name.clone();
+            self.in_spool(move |spool| spool.remove(&name)).await;
+        }
         if let Some(text) = text {
             self.put(&waiting.name.to_string(), text).await;
         }

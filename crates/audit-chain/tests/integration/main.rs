@@ -1,5 +1,7 @@
 //! Chains from their records to `verify`, with a store in memory. tests/security has the tests with a real bucket.
 
+mod seeded;
+
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,14 +27,27 @@ const FIRST: &str = "node1-19700101T000001Z-000";
 struct Bucket {
     files: MemoryStore,
     is_down: AtomicBool,
+    /// A write takes effect, and fails.
+    loses_answers: AtomicBool,
+    /// A file has got other bytes.
+    is_overwritten: AtomicBool,
 }
 
 impl Store for Bucket {
     fn put<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), Error>> {
-        match self.is_down.load(Ordering::Relaxed) {
-            true => Box::pin(async { Err(Error::Failed("it is down".to_owned())) }),
-            false => self.files.put(name, bytes),
-        }
+        Box::pin(async move {
+            if self.is_down.load(Ordering::Relaxed) {
+                return Err(Error::Failed("it is down".to_owned()));
+            }
+            if self.files.get(name, None).await.is_ok_and(|old| old != bytes) {
+                self.is_overwritten.store(true, Ordering::Relaxed);
+            }
+            self.files.put(name, bytes).await?;
+            match self.loses_answers.load(Ordering::Relaxed) {
+                true => Err(Error::Failed("there was no answer".to_owned())),
+                false => Ok(()),
+            }
+        })
     }
 
     fn create<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<bool, Error>> {
@@ -274,7 +289,8 @@ async fn au2_the_next_run_uploads_what_a_crash_in_an_outage_has_left() {
 
 #[tokio::test(start_paused = true)]
 async fn au2_a_crash_between_two_segments_ends_its_chain_too() {
-    for has_empty_file in [false, true] {
+    // A file that ended within the first bytes of its mark, after 16 of salt, counted as damaged.
+    for bytes_left in [None, Some(0), Some(16), Some(19), Some(40)] {
         let mut site = Site::new();
         site.bucket.is_down.store(true, Ordering::Relaxed);
         let run = site.start();
@@ -284,9 +300,9 @@ async fn au2_a_crash_between_two_segments_ends_its_chain_too() {
         let files = std::fs::read_dir(site.dir.path().join("spool")).unwrap();
         let mut paths = files.map(|file| file.unwrap().path());
         let second = paths.find(|path| path.to_string_lossy().contains("+0000000002-")).unwrap();
-        match has_empty_file {
-            true => std::fs::write(second, "").unwrap(),
-            false => std::fs::remove_file(second).unwrap(),
+        match bytes_left {
+            Some(count) => std::fs::write(&second, &std::fs::read(&second).unwrap()[..count]).unwrap(),
+            None => std::fs::remove_file(second).unwrap(),
         }
         site.bucket.is_down.store(false, Ordering::Relaxed);
         site.start().stop().await;
