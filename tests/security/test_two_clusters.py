@@ -19,6 +19,7 @@ import psycopg
 import pytest
 
 import harness
+from backup.sites import Site
 from harness import ROOT, eventually
 from harness.tokens import Signer
 
@@ -95,6 +96,7 @@ SINCE = """
     UPDATE masked SET word = 'masked', amount = 0; DELETE FROM of_team; DELETE FROM opened_rows;
     GRANT SELECT ON masked TO reader; GRANT team TO reader; ALTER TABLE opened_rows DISABLE ROW LEVEL SECURITY;
     DROP FUNCTION dropped; CREATE OR REPLACE FUNCTION mended() RETURNS text RETURN 'mended'"""
+STANDBY_SCHEDULE = "CREATE OR REPLACE SCHEDULE standby FOR BACKUP INTO 'external://vault/standby' WITH standby, encryption_passphrase = '$secret' RECURRING"
 # Work of other roles, each statement on its own.
 WORK = [
     "ANALYZE",
@@ -103,7 +105,7 @@ WORK = [
     "CREATE EXTERNAL CONNECTION vault AS 'nodelocal://1/$secret'",
     "BACKUP TABLE closed INTO 'external://vault' WITH encryption_passphrase = '$secret'",
     "ALTER CLUSTER PROMOTE INTO 'nodelocal://1/$secret'",
-    "CREATE SCHEDULE FOR BACKUP INTO 'external://vault/standby' WITH standby, encryption_passphrase = '$secret' RECURRING '@hourly'",
+    f"{STANDBY_SCHEDULE} '@hourly'",
     "SELECT cron.schedule_in_database('$secret', '0 0 30 2 *', 'TABLE $secret', 'holdfast', 'other')",
     "INSERT INTO cron.job_run_details VALUES (1, 1, $number, 'holdfast', 'other', '$secret', 'failed', '$secret', now(), now())",
     "BACKUP TABLE closed INTO 'external://vault/named' WITH encryption_passphrase_secret = 'sql/$secret'",
@@ -327,6 +329,27 @@ def reader_of(secrets, folder):
                 yield reader
 
 
+def ask_a_standby(reader, secrets, folder):
+    """Adds the answers of a standby of the reader's cluster. Those of its catalog are only searched for secrets: its
+    counters depend on how many increments it has applied."""
+    primary, secret = reader.node, secrets["secret"]
+    primary.sql(string.Template(f"{STANDBY_SCHEDULE} '@every 1s'").substitute(secrets))
+    [(now,)] = primary.sql("SELECT now()")
+    eventually(lambda: primary.sql(f"SELECT FROM holdfast_schedules WHERE label = 'standby' AND restorable_until >= '{now}'"), 300, "a backup")
+    with harness.cluster(secure=True, flags=["--external-io-dir", str(folder / "external")]) as nodes:
+        standby = Site("the standby", nodes)
+        standby.sql(f"ALTER CLUSTER FOLLOW 'nodelocal://1/{secret}/standby' WITH encryption_passphrase = '{secret}'")
+        standby.await_state("following")
+        eventually(lambda: standby.status()["source_time"] >= now, 300, "the standby to catch up")
+        [(moment,)] = standby.sql("SELECT cluster_logical_timestamp()")
+        there = Reader(nodes[0], moment)
+        with there.session:
+            there.ask_about_tables()
+            reader.answers |= {f"{question} at the standby": answer for question, answer in there.answers.items()}
+            there.ask_the_catalog()
+        reader.received += [(f"{question} at the standby", text) for question, text in there.received]
+
+
 def interview(secrets, folder):
     with reader_of(secrets, folder) as reader:
         reader.ask_about_tables()
@@ -337,6 +360,7 @@ def interview(secrets, folder):
         reader.browse()
         reader.ask_the_catalog()
         reader.call_functions()
+        ask_a_standby(reader, secrets, folder)
         return reader
 
 
