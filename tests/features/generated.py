@@ -9,7 +9,6 @@ import psycopg
 
 from harness.postgres import postgres_18, temporary_postgres
 
-FLOAT8 = 701
 Rows = list[tuple[str | None, ...]]
 
 
@@ -21,7 +20,7 @@ def seeded() -> random.Random:
 
 
 def answer(session: psycopg.Connection, sql: str, params: Sequence[object] | None) -> Rows | str:
-    """The rows of a statement as text, or its SQLSTATE."""
+    """The rows of a statement as the server has written them, or its SQLSTATE."""
     try:
         result = session.execute(sql, params).pgresult
     except psycopg.Error as error:
@@ -29,15 +28,8 @@ def answer(session: psycopg.Connection, sql: str, params: Sequence[object] | Non
             raise
         return error.sqlstate
     assert result is not None
-
-    def text(row: int, column: int) -> str | None:
-        value = result.get_value(row, column)
-        if value is None:
-            return None
-        # Two shortest forms can be equally near to a number, and the servers then write different ones.
-        return repr(float(value)) if result.ftype(column) == FLOAT8 else value.decode()
-
-    return [tuple(text(row, column) for column in range(result.nfields)) for row in range(result.ntuples)]
+    values = [[result.get_value(row, column) for column in range(result.nfields)] for row in range(result.ntuples)]
+    return [tuple(None if value is None else value.decode() for value in row) for row in values]
 
 
 class Servers:

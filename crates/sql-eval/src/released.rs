@@ -145,6 +145,27 @@ mod tests {
     }
 
     #[test]
+    fn an_old_expression_keeps_the_text_of_a_float() {
+        let float = Expr::Column(0, Type::Float8);
+        let cast = Expr::Cast { expr: Box::new(float.clone()), to: Type::Text.into(), explicit: true };
+        let concat = function::function("anytextcat", &[Type::Float8, Type::Text]).expect("it exists");
+        let concat = Expr::call(concat, vec![float, Expr::Const(Datum::text(""), Type::Text)]);
+        let tie = 1_952_591_681_843_381.0 + 0.25;
+        for current in [cast, concat] {
+            let old = legacy::of_node(current.clone());
+            assert!(!has_expression(&current));
+            for (expr, value, expected) in [
+                (&current, tie, "1.9525916818433812e+15"),
+                (&old, tie, "1.9525916818433813e+15"),
+                (&old, 1e23, "9.999999999999999e+22"),
+            ] {
+                let text = expr.eval(&[Datum::Float8(value)], &crate::EvalContext::none());
+                assert_eq!(text, Ok(Datum::text(expected)));
+            }
+        }
+    }
+
+    #[test]
     fn a_new_or_corrected_function_does_not_pass_for_old() {
         let text = Expr::Column(0, Type::Text);
         let call = |function, pattern: &str| {

@@ -1,10 +1,15 @@
 //! Text formats of real and double precision.
 
+use std::fmt::LowerExp;
 use std::io::Write;
+use std::str::FromStr;
+
+use num_traits::Float;
 
 use super::invalid_syntax;
 use super::scalar::trim;
 use crate::error::{Error, Result, sqlstate};
+use crate::semantics::is_legacy;
 
 fn out_of_range(text: &str, name: &str) -> Error {
     Error::new(sqlstate::NUMERIC_VALUE_OUT_OF_RANGE, format!("\"{text}\" is out of range for type {name}"))
@@ -42,15 +47,10 @@ pub fn write_f64(value: f64, extra_digits: i32, out: &mut Vec<u8>) {
     if write_special(value, out) {
         return;
     }
-    let mut buffer = Buffer::default();
     if extra_digits > 0 {
-        let _ = write!(buffer, "{value:e}");
-        // PostgreSQL takes a digit more where the shortest form lies exactly between two floats.
-        if value.to_bits() & 1 == 0 && is_halfway(value, buffer.text()) {
-            lengthen(value, &mut buffer);
-        }
-        layout(buffer.text(), 15, out);
+        layout(shortest(value, f64::MANTISSA_DIGITS).text(), 15, out);
     } else {
+        let mut buffer = Buffer::default();
         let digits = (15 + extra_digits).max(1) as usize;
         let _ = write!(buffer, "{value:.*e}", digits - 1);
         layout_general(buffer.text(), digits, out);
@@ -63,11 +63,10 @@ pub fn write_f32(value: f32, extra_digits: i32, out: &mut Vec<u8>) {
     if write_special(f64::from(value), out) {
         return;
     }
-    let mut buffer = Buffer::default();
     if extra_digits > 0 {
-        let _ = write!(buffer, "{value:e}");
-        layout(buffer.text(), 6, out);
+        layout(shortest(value, f32::MANTISSA_DIGITS).text(), 6, out);
     } else {
+        let mut buffer = Buffer::default();
         let digits = (6 + extra_digits).max(1) as usize;
         let _ = write!(buffer, "{:.*e}", digits - 1, f64::from(value));
         layout_general(buffer.text(), digits, out);
@@ -90,39 +89,78 @@ fn write_special(value: f64, out: &mut Vec<u8>) -> bool {
     true
 }
 
-/// Whether a decimal form of `value` lies exactly halfway to a neighbour. Only integers from 2^54 on with few
-/// digits can (1e23 is the famous one); all others are told apart by their size alone.
-fn is_halfway(value: f64, text: &str) -> bool {
-    if !(value.abs() >= 1.8e16 && value.abs() < 1e40) {
-        return false;
+/// The shortest form of a finite value other than 0, whose type has a mantissa of `bits` bits. PostgreSQL's differs from
+/// Rust's in two cases:
+///
+/// - Of two forms that are equally near it takes the even one: `1952591681843381.2` for `….25`.
+/// - It takes more digits where the form lies halfway between two floats: `9.999999999999999e22` for `1e23`.
+fn shortest<F: Float + LowerExp + FromStr>(value: F, bits: u32) -> Buffer {
+    let mut buffer = Buffer::default();
+    let _ = write!(buffer, "{value:e}");
+    let (mantissa, exponent, _) = value.integer_decode();
+    let lowest_bit = i32::from(exponent) + mantissa.trailing_zeros().cast_signed();
+    // Most values have too many binary places for either case.
+    if lowest_bit < -TIE_PLACES_MAX {
+        return buffer;
     }
-    let Some((digits, exponent)) = split(text) else { return false };
-    let written: u128 = match digits.trim_start_matches('-').replace('.', "").parse() {
-        Ok(written) => written,
-        Err(_) => return false,
+    let Some(form) = Decimal::of(buffer.text()) else { return buffer };
+    let decimals = form.digits.checked_ilog10().unwrap_or(0) as usize;
+    let tried = if form.is_halfway(bits) {
+        decimals + 1..17
+    } else if lowest_bit == form.exponent - 1 {
+        // The exact value has one more digit, and that is a 5.
+        decimals..decimals + 1
+    } else {
+        return buffer;
     };
-    let decimals = digits.split_once('.').map_or(0, |(_, fraction)| fraction.len() as i32);
-    let Some(scale) = u32::try_from(exponent - decimals).ok().and_then(|n| 10u128.checked_pow(n)) else {
-        return false;
-    };
-    let Some(written) = written.checked_mul(scale) else { return false };
-    let exact = value.abs() as u128;
-    let next = f64::from_bits(value.abs().to_bits() + 1) as u128;
-    let before = f64::from_bits(value.abs().to_bits() - 1) as u128;
-    written.checked_mul(2).is_some_and(|double| {
-        [next, before].into_iter().any(|other| exact.checked_add(other) == Some(double))
-    })
+    let is_legacy_case = || bits == f64::MANTISSA_DIGITS && form.is_halfway(bits) && form.is_below_2_127();
+    if is_legacy() && !is_legacy_case() {
+        return buffer;
+    }
+    // With a precision, Rust rounds a tie to the even digit.
+    let rounded = tried.map(|decimals| {
+        let mut rounded = Buffer::default();
+        let _ = write!(rounded, "{value:.decimals$e}");
+        rounded
+    });
+    let mut exact = rounded.filter(|rounded| rounded.text().parse::<F>().is_ok_and(|read| read == value));
+    exact.find(|exact| Decimal::of(exact.text()).is_some_and(|form| !form.is_halfway(bits))).unwrap_or(buffer)
 }
 
-/// Writes the value with as many digits as it takes to be no longer halfway.
-fn lengthen(value: f64, buffer: &mut Buffer) {
-    for digits in 1..17usize {
-        let mut longer = Buffer::default();
-        let _ = write!(longer, "{value:.digits$e}");
-        if longer.text().parse() == Ok(value) && !is_halfway(value, longer.text()) {
-            *buffer = longer;
-            return;
+/// A tie has at most 18 digits, and a value with `n` binary places has at least those of `5^n`.
+const TIE_PLACES_MAX: i32 = 25;
+
+/// The size of a number: `digits` × 10^`exponent`.
+#[derive(Clone, Copy)]
+struct Decimal {
+    digits: u64,
+    exponent: i32,
+}
+
+impl Decimal {
+    /// Reads Rust's `d.ddde±x` with up to 17 digits.
+    fn of(text: &str) -> Option<Decimal> {
+        let (figures, exponent) = split(text)?;
+        let mut decimal = Decimal { digits: 0, exponent: exponent + 1 };
+        for digit in figures.bytes().filter(u8::is_ascii_digit) {
+            decimal.digits = decimal.digits * 10 + u64::from(digit - b'0');
+            decimal.exponent -= 1;
         }
+        Some(decimal)
+    }
+
+    /// Whether it is an integer that needs exactly one bit more than a mantissa has. A fraction between two floats is
+    /// longer than both, so it is never a shortest form.
+    fn is_halfway(self, bits: u32) -> bool {
+        let odd = self.digits.unbounded_shr(self.digits.trailing_zeros());
+        let fives = u32::try_from(self.exponent).ok().and_then(|exponent| 5u64.checked_pow(exponent));
+        fives.and_then(|fives| fives.checked_mul(odd)).and_then(u64::checked_ilog2) == Some(bits)
+    }
+
+    /// Releases up to 0.5.0 lengthened only doubles of this size.
+    fn is_below_2_127(self) -> bool {
+        let scale = u32::try_from(self.exponent).ok().and_then(|exponent| 10i128.checked_pow(exponent));
+        scale.and_then(|scale| scale.checked_mul(i128::from(self.digits))).is_some()
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! The code of each keeps its old result where [`is_legacy`](datum::semantics::is_legacy) is true.
 
+use datum::builtin::Builtin;
 use datum::{Datum, Type};
 
 use crate::Expr;
@@ -86,6 +87,10 @@ static CORRECTIONS: &[Correction] = &[
         may_differ: |_, args| path_may_contain(args, "like_regex") || path_may_contain(args, "$\""),
     },
     Correction { names: &["poly_contain_pt", "pt_contained_poly"], may_differ: |_, _| true },
+    Correction {
+        names: &["anytextcat", "textanycat"],
+        may_differ: |_, args| args.iter().any(|arg| has_corrected_output(arg.ty())),
+    },
     Correction { names: &["format"], may_differ: |_, args| text(args, 0).is_none_or(has_format_options) },
     Correction {
         names: &["round", "trunc"],
@@ -114,6 +119,17 @@ pub fn is_corrected(name: &str) -> bool {
 /// Whether the input of this type, or of its elements, is corrected.
 pub fn has_corrected_input(ty: Type) -> bool {
     INPUTS.contains(&ty.innermost())
+}
+
+/// Whether the text of this type, or of its elements, is corrected: it has the shortest forms of floats.
+pub fn has_corrected_output(ty: Type) -> bool {
+    match ty.innermost() {
+        Type::Float4
+        | Type::Float8
+        | Type::Builtin(Builtin::Vector | Builtin::Halfvec | Builtin::Sparsevec) => true,
+        Type::Builtin(other) => other.definition().facts.category == 'G',
+        _ => false,
+    }
 }
 
 /// Whether a call with these arguments may have had another result in version 0.2.0.

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use datum::semantics::Semantics;
 use datum::{ColumnType, Datum, Result, Type};
 
-use super::corrections::{has_corrected_input, is_corrected, may_differ};
+use super::corrections::{has_corrected_input, has_corrected_output, is_corrected, may_differ};
 use crate::function::{ArgType, Function, all_functions};
 use crate::functions::declare::{INT, TEXT, f, lax};
 use crate::functions::{arity, cast_value};
@@ -26,7 +26,7 @@ static TWINS: LazyLock<(Vec<Function>, Vec<&'static Function>)> = LazyLock::new(
     (corrected.iter().map(twin).collect(), corrected)
 });
 
-/// A cast from text in the legacy meaning. Its arguments are the value, the modifier, and NULL of the result's type.
+/// A cast from or to text in the legacy meaning. Its arguments are the value, the modifier, and NULL of the result's type.
 static CAST: Function = Function {
     typed: Some(cast),
     ..lax(f(
@@ -67,7 +67,11 @@ pub fn has_changed(node: &Expr) -> bool {
     match node {
         Expr::Call { function, args, .. } => may_differ(function, args) && corrected(function).is_none(),
         Expr::AnyAll { function, .. } => may_differ(function, &[]) && corrected(function).is_none(),
-        Expr::Cast { expr, to, .. } => expr.ty().innermost().is_textual() && has_corrected_input(to.ty),
+        Expr::Cast { expr, to, .. } => {
+            let from = expr.ty();
+            from.innermost().is_textual() && has_corrected_input(to.ty)
+                || to.ty.innermost().is_textual() && has_corrected_output(from)
+        }
         _ => false,
     }
 }

@@ -1,0 +1,12 @@
+-- The shortest text of a float: a tie goes to the even digit, and no text lies halfway between two floats.
+SELECT x::float8 FROM unnest('{1952591681843381.25,1952591681843381.75,-562949953421312.25,2.98023223876953125e-8,5.9604644775390625e-8,0.5,2.5,100,9007199254740992,18014398509481988}'::text[]) x;
+SELECT x::float8 FROM unnest('{1e22,1e23,9.999999999999999e22,1.0000000000000001e23,-6.4e24,2.300440610166213e16,5.49755813888e34,4.503599627370496e38,9.007199254740992e38,1.7976931348623157e308,5e-324}'::text[]) x;
+SELECT x::float4 FROM unnest('{0.000244140625,0.0517578125,-1470951.25,1470951.75,1.00390625,4.60336e9,9.216e12,8.74963e7,3.072e13,16777216,3.4028235e38,1e-45}'::text[]) x;
+SELECT ARRAY[x], point(x, -x), to_json(x), x || '', x::text FROM (VALUES (1952591681843381.25::float8)) v(x);
+CREATE TABLE reading (value float8, small float4);
+CREATE INDEX ON reading ((value::text));
+CREATE INDEX ON reading ((small || 'V'));
+INSERT INTO reading VALUES (1952591681843381.25, 1.00390625), (1, 1);
+SET enable_seqscan = off;
+SELECT small FROM reading WHERE value::text = '1.9525916818433812e+15';
+SELECT value FROM reading WHERE small || 'V' = '1.0039062V';
