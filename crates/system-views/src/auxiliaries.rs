@@ -65,23 +65,18 @@ pub(super) fn is_visible(catalog: &SessionCatalog, object: &AuxiliaryDescriptor)
         .is_ok_and(|oid| oid == object.id.0)
 }
 
-/// A user's operator by `s.+(integer,integer)`, or by `+` if only one has that symbol.
-pub(super) fn operator_named(catalog: &SessionCatalog, written: &str) -> Option<u32> {
-    let parts = written.trim().strip_suffix(')').and_then(|rest| rest.split_once('('));
-    let name = parts.map_or(written, |(name, _)| name).trim();
-    let (schema, symbol) = match name.rsplit_once('.') {
-        Some((schema, symbol)) => {
-            (Some(catalog.schema(&catalog::names::name_parts(schema).pop()?)?.id), symbol)
-        }
-        None => (None, name),
-    };
+/// A user's operator, if only one fits. `operands` are the OIDs of their types, with 0 for `NONE`.
+pub(super) fn operator_named(
+    catalog: &SessionCatalog,
+    schema: Option<DescriptorId>,
+    symbol: &str,
+    operands: Option<&[u32]>,
+) -> Option<u32> {
     let mut found = catalog.auxiliaries(AuxiliaryKind::Operator, Some(symbol));
     found.retain(|it| if schema.is_some() { it.schema == schema } else { is_visible(catalog, it) });
-    if let Some((_, list)) = parts {
-        let types = list.split(',').map(str::trim).filter(|ty| !ty.eq_ignore_ascii_case("none"));
-        let oids: Vec<u32> =
-            types.map(|ty| super::functions::type_oid(catalog, &text(ty))).collect::<Option<_>>()?;
-        found.retain(|it| it.types().iter().map(|ty| type_oid(catalog, *ty)).eq(oids.iter().copied()));
+    if let Some(operands) = operands {
+        let wanted = operands.iter().copied().filter(|oid| *oid != 0);
+        found.retain(|it| it.types().iter().map(|ty| type_oid(catalog, *ty)).eq(wanted.clone()));
     }
     if let [only] = found.as_slice() { Some(only.id.0) } else { None }
 }

@@ -86,7 +86,7 @@ static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("lquery_in", 15484), ("lquery_out", 15485), ("lquery_recv", 15486), ("lquery_send", 15487),
     ("ltxtq_in", 15488), ("ltxtq_out", 15489), ("ltxtq_recv", 15490), ("ltxtq_send", 15491),
     ("cube_in", 15590), ("cube_out", 15591), ("cube_recv", 15592), ("cube_send", 15593),
-    ("bqarr_in", 16000), ("bqarr_out", 16001),
+    ("bqarr_in", 16000), ("bqarr_out", 16001), ("aclitemin", 1031), ("aclitemout", 1032),
     ("cstring_in", 2292), ("cstring_out", 2293), ("cstring_send", 2501),
     ("regconfigin", 3736), ("regconfigout", 3737), ("regconfigsend", 3739),
     ("regprocedurein", 2212), ("regprocedureout", 2213), ("regproceduresend", 2447),
@@ -389,6 +389,12 @@ fn aggregate(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
+/// `oprleft` and `oprright` of a built-in operator.
+pub(super) fn operands(operator: &sql_eval::function::Operator) -> [u32; 2] {
+    [operator.left.map_or(0, argument), argument(operator.right)]
+        .map(|ty| declared(operator.function.oid, ty))
+}
+
 fn operator(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_OPERATOR);
     let sides = |o: &sql_eval::function::Operator| (o.left.map_or(0, argument), argument(o.right));
@@ -414,8 +420,8 @@ fn operator(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("oprkind", text(if o.left.is_some() { "b" } else { "l" })),
             ("oprcanmerge", Datum::Bool(equality)),
             ("oprcanhash", Datum::Bool(equality)),
-            ("oprleft", Datum::Oid(declared(o.function.oid, left))),
-            ("oprright", Datum::Oid(declared(o.function.oid, right))),
+            ("oprleft", Datum::Oid(operands(o)[0])),
+            ("oprright", Datum::Oid(operands(o)[1])),
             ("oprresult", Datum::Oid(declared(o.function.oid, result(o.function.ret)))),
             ("oprcom", Datum::Oid(find(o.commutator, right, left))),
             ("oprnegate", Datum::Oid(find(o.negator, left, right))),

@@ -11,6 +11,7 @@ mod introspection;
 mod lists;
 mod measures;
 mod names;
+mod operators;
 mod relations;
 
 use catalog::access::Rights;

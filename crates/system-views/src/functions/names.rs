@@ -188,7 +188,7 @@ fn regnamespacein(call: &CatalogCall<'_>) -> Result<Datum> {
 fn regoperin(call: &CatalogCall<'_>) -> Result<Datum> {
     let [text] = call.args()?;
     let written = text.as_str().unwrap_or_default();
-    let found = operator(written).or_else(|| crate::auxiliaries::operator_named(call.catalog, written));
+    let found = super::operators::find(call.catalog, written);
     found.map(Datum::Oid).ok_or_else(|| missing(sqlstate::UNDEFINED_FUNCTION, "operator", text))
 }
 
@@ -415,26 +415,7 @@ fn types_of(list: &str) -> Option<Vec<u32>> {
     if list.trim().is_empty() {
         return Some(Vec::new());
     }
-    list.split(',')
-        .map(|ty| if ty.trim() == "NONE" { Some(0) } else { system_type_oid(&Datum::text(ty)) })
-        .collect()
-}
-
-/// Finds an operator by `+(integer,integer)`, or by `+` if it is not overloaded.
-fn operator(text: &str) -> Option<u32> {
-    let text = without_spaces(text);
-    let text = text.strip_prefix("pg_catalog.").unwrap_or(&text);
-    match text.strip_suffix(')').and_then(|text| text.split_once('(')) {
-        Some((symbol, args)) => {
-            let [left, right] = *types_of(args)?.as_slice() else { return None };
-            let (left, right) = (Type::from_oid(left), Type::from_oid(right)?);
-            sql_eval::function::operator(symbol, left, right).map(|o| o.oid)
-        }
-        None => match sql_eval::function::operators(text) {
-            [only] => Some(only.oid),
-            _ => None,
-        },
-    }
+    list.split(',').map(|ty| system_type_oid(&Datum::text(ty))).collect()
 }
 
 /// A value of regclass or a similar type as text, also within arrays and rows.
@@ -490,23 +471,7 @@ pub(super) fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) 
         Type::RegDictionary if id.0 == datum::search::names::DICTIONARY_OID => {
             crate::extensions::member_name(catalog, id.0)
         }
-        Type::RegOper | Type::RegOperator => {
-            let found = sql_eval::function::all_operators().iter().find(|o| o.oid == id.0);
-            found.map(|o| {
-                if ty == Type::RegOper {
-                    let is_overloaded = sql_eval::function::operators(o.symbol).len() > 1;
-                    return format!("{}{}", if is_overloaded { "pg_catalog." } else { "" }, o.symbol);
-                }
-                let args = proc_by_oid(o.function.oid)
-                    .map(|p| argument_list(p).replace(", ", ","))
-                    .unwrap_or_default();
-                if o.left.is_some() {
-                    format!("{}({args})", o.symbol)
-                } else {
-                    format!("{}(NONE,{args})", o.symbol)
-                }
-            })
-        }
+        Type::RegOper | Type::RegOperator => super::operators::built_in_name(catalog, ty, id.0),
         Type::RegConfig | Type::RegDictionary => datum::search::names::object_name(ty, id.0),
         Type::RegCollation => catalog.collation_name(id),
         _ => None,
