@@ -174,7 +174,7 @@ def test_system_tables_have_the_columns_of_postgresql(real, database):
         FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0 JOIN pg_type t ON t.oid = atttypid
         JOIN pg_type b ON b.oid = CASE t.typbasetype WHEN 0 THEN t.oid ELSE t.typbasetype END
         WHERE relkind IN ('r', 'v') AND relname !~ '^(_|holdfast_|pg_statistic$|pg_stat_statements)' GROUP BY 1"""
-    as_text = re.compile(r"aclitem$|(?<= )(anyarray|pg_ndistinct|pg_dependencies|pg_mcv_list|_pg_statistic)$")
+    as_text = re.compile(r"(?<= )(anyarray|pg_ndistinct|pg_dependencies|pg_mcv_list|_pg_statistic)$")
     wanted = {name: [as_text.sub("text", column) for column in found] for name, found in real.sql(columns)}
     with psycopg.connect(database, autocommit=True) as session:
         session.execute(SWITCH)

@@ -237,8 +237,8 @@ extra('pg_get_sequence_data', ['Exact(Type::RegClass)'], T % 'Record', 'v', 'ses
 extra('inet_client_addr', [], T % 'Text', 's', 'session::inet_client_addr')
 
 extra('pg_terminate_backend', ['Exact(Type::Int4)'], T % 'Bool', 'v', 'session::pg_terminate_backend', True)
-# aclitem stands as text.
-extra('acldefault', ['Exact(Type::Char)', 'Exact(Type::Oid)'], 'ReturnType::Exact(Type::Array(&Type::Text))', 's', 'session::acldefault', True, 3943)
+# An aclitem has the names of its roles, so this is stable.
+extra('acldefault', ['Exact(Type::Char)', 'Exact(Type::Oid)'], 'ReturnType::Exact(datum::builtin::aclitem::LIST)', 's', 'session::acldefault', True, 3943)
 
 rows.sort(key=lambda r: (r[0], r[1]))
 VOL = {'i': 'Immutable', 's': 'Stable', 'v': 'Volatile'}
@@ -400,8 +400,8 @@ for line in open(os.path.join(data, 'procs.tsv')):
 setrows.append(('_pg_expandarray', 1, '    SetFunction { name: "_pg_expandarray", oid: 0, args: &[Exact(Type::Int2Vector)], variadic: false, columns: &[("x", ReturnType::Exact(Type::Int2)), ("n", ReturnType::Exact(Type::Int4))], strict: true, volatility: Immutable, eval: sets::pg_expandarray },'))
 setrows.append(('_pg_expandarray', 2, '    SetFunction { name: "_pg_expandarray", oid: 0, args: &[Exact(Type::OidVector)], variadic: false, columns: &[("x", ReturnType::Exact(Type::Oid)), ("n", ReturnType::Exact(Type::Int4))], strict: true, volatility: Immutable, eval: sets::pg_expandarray },'))
 setrows.append(('_pg_expandarray', 3, '    SetFunction { name: "_pg_expandarray", oid: 0, args: &[AnyArray], variadic: false, columns: &[("x", ReturnType::AnyElement), ("n", ReturnType::Exact(Type::Int4))], strict: true, volatility: Immutable, eval: sets::pg_expandarray },'))
-# aclitem stands as text.
-setrows.append(('aclexplode', 1689, '    SetFunction { name: "aclexplode", oid: 1689, args: &[Exact(Type::Array(&Type::Text))], variadic: false, columns: &[("grantor", ReturnType::Exact(Type::Oid)), ("grantee", ReturnType::Exact(Type::Oid)), ("privilege_type", ReturnType::Exact(Type::Text)), ("is_grantable", ReturnType::Exact(Type::Bool))], strict: true, volatility: Stable, eval: sets::aclexplode },'))
+# An aclitem has the names of its roles, so this needs the catalog.
+setrows.append(('aclexplode', 1689, '    SetFunction { name: "aclexplode", oid: 1689, args: &[Exact(datum::builtin::aclitem::LIST)], variadic: false, columns: &[("grantor", ReturnType::Exact(Type::Oid)), ("grantee", ReturnType::Exact(Type::Oid)), ("privilege_type", ReturnType::Exact(Type::Text)), ("is_grantable", ReturnType::Exact(Type::Bool))], strict: true, volatility: Stable, eval: sets::aclexplode },'))
 out.append('/// Every set-returning function.\n#[rustfmt::skip]\npub static SET_FUNCTIONS: &[SetFunction] = &[')
 out += [r[2] for r in sorted(setrows)]
 out.append('];')

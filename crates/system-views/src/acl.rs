@@ -1,37 +1,31 @@
-//! Access control lists as text: `grantee=privileges/grantor`. The grantee of PUBLIC is empty, and `*` after a
-//! privilege is its grant option.
+//! Access control lists as arrays of [`aclitem`], which has the names of the roles.
 
 use catalog::access::{Acl, AclItem, PUBLIC, Privileges};
-use catalog::{ColumnId, DescriptorId, SessionCatalog, Snapshot};
-use datum::error::sqlstate;
-use datum::{Datum, Error, Result, Type};
+use catalog::{ColumnId, DescriptorId, SessionCatalog, Snapshot, system};
+use datum::builtin::aclitem::{self, Item};
+use datum::error::{invalid, sqlstate};
+use datum::{Datum, Error, Result};
 
-/// A role's name in an item. Quoted if it has other characters than letters, digits and underscores.
+/// The privileges on parameters, which only PostgreSQL has.
+const ON_PARAMETERS: [(char, &str); 2] = [('s', "SET"), ('A', "ALTER SYSTEM")];
+
+/// A role's name in an item, or its OID if it does not exist.
 fn role_name(snapshot: &Snapshot, role: DescriptorId) -> String {
-    match snapshot.role_by_id(role).map(|role| &role.name) {
-        Some(name) if name.chars().all(is_plain) => name.clone(),
-        Some(name) => format!("\"{}\"", name.replace('"', "\"\"")),
-        None => role.0.to_string(),
-    }
+    snapshot.role_by_id(role).map_or_else(|| role.0.to_string(), |found| found.name.clone())
 }
 
-fn is_plain(c: char) -> bool {
-    c.is_ascii_alphanumeric() || c == '_'
+fn item(snapshot: &Snapshot, grantee: DescriptorId, grantor: DescriptorId, held: Vec<(char, bool)>) -> Datum {
+    let grantee = if grantee == PUBLIC { String::new() } else { role_name(snapshot, grantee) };
+    Item { grantee, grantor: role_name(snapshot, grantor), privileges: held }.value()
 }
 
-fn item_text(snapshot: &Snapshot, item: &AclItem) -> String {
-    let mut out = if item.grantee == PUBLIC { String::new() } else { role_name(snapshot, item.grantee) };
-    out.push('=');
-    for (one, letter, _) in item.privileges.each() {
-        out.push(letter);
-        out.extend(item.grantable.has(one).then_some('*'));
-    }
-    format!("{out}/{}", role_name(snapshot, item.grantor))
-}
-
-/// A list as an array of text.
+/// A list as an array.
 pub fn shown(snapshot: &Snapshot, acl: &Acl) -> Datum {
-    Datum::array(Type::Text, acl.0.iter().map(|item| Datum::text(item_text(snapshot, item))).collect())
+    let shown = |own: &AclItem| {
+        let held = own.privileges.each().map(|(one, letter, _)| (letter, own.grantable.has(one)));
+        item(snapshot, own.grantee, own.grantor, held.collect())
+    };
+    Datum::array(aclitem::TYPE, acl.0.iter().map(shown).collect())
 }
 
 /// The same for a list that may be one of a table.
@@ -98,32 +92,65 @@ pub fn default(catalog: &SessionCatalog, kind: &str, owner: DescriptorId) -> Res
         "F" | "S" => ("", "U"),
         _ => return Err(Error::internal(format!("unrecognized objtype abbreviation: {kind}"))),
     };
-    let owner = role_name(&catalog.snapshot, owner);
-    let public = (!to_public.is_empty()).then(|| Datum::text(format!("={to_public}/{owner}")));
-    let owners = (!own.is_empty()).then(|| Datum::text(format!("{owner}={own}/{owner}")));
-    Ok(Datum::array(Type::Text, public.into_iter().chain(owners).collect()))
+    let lists = [(PUBLIC, to_public), (owner, own)].into_iter().filter(|(_, letters)| !letters.is_empty());
+    let items = lists.map(|(grantee, letters)| {
+        item(&catalog.snapshot, grantee, owner, letters.chars().map(|letter| (letter, false)).collect())
+    });
+    Ok(Datum::array(aclitem::TYPE, items.collect()))
+}
+
+/// The input of aclitem. As in PostgreSQL, the grantor is the first superuser if the text has none.
+///
+/// # Errors
+/// 22P02 for text that is not an item, 42704 for an unknown role.
+pub fn read(snapshot: &Snapshot, text: &str) -> Result<Datum> {
+    let mut item = Item::parse(text)?;
+    if item.grantor.is_empty() {
+        item.grantor = role_name(snapshot, system::ROOT);
+    }
+    let names = [&item.grantee, &item.grantor];
+    match names.into_iter().find(|name| !name.is_empty() && snapshot.role(name).is_none()) {
+        Some(name) => Err(no_role(name)),
+        None => Ok(item.value()),
+    }
+}
+
+/// makeaclitem: `roles` are the grantee and the grantor, and commas separate the `names` of the privileges.
+///
+/// # Errors
+/// 22023 for an unknown privilege.
+pub fn make(snapshot: &Snapshot, roles: [DescriptorId; 2], names: &str, grantable: bool) -> Result<Datum> {
+    let held = names.split(',').map(str::trim).map(|name| {
+        let own = Privileges::named(name).and_then(|one| one.each().next()).map(|(_, letter, _)| letter);
+        let other = ON_PARAMETERS.iter().find(|(_, known)| known.eq_ignore_ascii_case(name));
+        let letter = own.or(other.map(|(letter, _)| *letter));
+        letter
+            .map(|letter| (letter, grantable))
+            .ok_or_else(|| invalid(format!("unrecognized privilege type: \"{name}\"")))
+    });
+    Ok(item(snapshot, roles[0], roles[1], held.collect::<Result<_>>()?))
 }
 
 /// The rows of aclexplode: grantor, grantee, privilege and grant option.
 ///
 /// # Errors
-/// 22P02 for text that is not an item, 42704 for an unknown role, 22004 for NULL.
-pub fn explode(snapshot: &Snapshot, items: &[Datum]) -> Result<Vec<Vec<Datum>>> {
+/// 42704 for an unknown role, and those of [`aclitem::items`].
+pub fn explode(snapshot: &Snapshot, list: &Datum) -> Result<Vec<Vec<Datum>>> {
     let mut rows = Vec::new();
-    for item in items {
-        let text = item.as_str().ok_or_else(|| {
-            Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, "ACL arrays must not contain null values")
-        })?;
-        let item = parse(text).ok_or_else(|| {
-            Error::new(sqlstate::INVALID_TEXT_REPRESENTATION, format!("invalid ACL item: \"{text}\""))
-        })?;
+    for item in aclitem::items(list)? {
         let (grantor, grantee) = (role_oid(snapshot, &item.grantor)?, role_oid(snapshot, &item.grantee)?);
-        for (privilege, grantable) in item.privileges {
+        for (letter, grantable) in item.privileges {
             let (grantor, grantee) = (Datum::Oid(grantor), Datum::Oid(grantee));
-            rows.push(vec![grantor, grantee, Datum::text(privilege), Datum::Bool(grantable)]);
+            let name = privilege_name(letter).map_or(Datum::Null, Datum::text);
+            rows.push(vec![grantor, grantee, name, Datum::Bool(grantable)]);
         }
     }
     Ok(rows)
+}
+
+fn privilege_name(letter: char) -> Option<&'static str> {
+    let own = Privileges::lettered(letter).and_then(|one| one.each().next()).map(|(.., name)| name);
+    own.or_else(|| ON_PARAMETERS.iter().find(|(known, _)| *known == letter).map(|(_, name)| *name))
 }
 
 /// The inverse of [`role_name`].
@@ -131,50 +158,9 @@ fn role_oid(snapshot: &Snapshot, name: &str) -> Result<u32> {
     if name.is_empty() {
         return Ok(PUBLIC.0);
     }
-    let found = snapshot.role(name).map(|role| role.id.0).or_else(|| name.parse().ok());
-    found.ok_or_else(|| Error::new(sqlstate::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist")))
+    snapshot.role(name).map(|role| role.id.0).or_else(|| name.parse().ok()).ok_or_else(|| no_role(name))
 }
 
-/// An item of an access control list, with the names of its roles.
-#[derive(Debug, PartialEq)]
-pub struct ParsedItem {
-    /// Empty for PUBLIC.
-    pub grantee: String,
-    /// The role that has granted the privileges.
-    pub grantor: String,
-    /// The name of each privilege, and its grant option.
-    pub privileges: Vec<(&'static str, bool)>,
-}
-
-/// Reads `grantee=privileges/grantor`. Returns `None` for any other text.
-pub fn parse(text: &str) -> Option<ParsedItem> {
-    let (grantee, rest) = split_name(text)?;
-    let (letters, rest) = rest.strip_prefix('=')?.split_once('/')?;
-    let (grantor, _) = split_name(rest).filter(|(name, rest)| !name.is_empty() && rest.is_empty())?;
-    let mut privileges: Vec<(&str, bool)> = Vec::new();
-    for letter in letters.chars() {
-        match letter {
-            '*' => privileges.last_mut()?.1 = true,
-            's' => privileges.push(("SET", false)),
-            'A' => privileges.push(("ALTER SYSTEM", false)),
-            _ => privileges.push((Privileges::lettered(letter)?.each().next()?.2, false)),
-        }
-    }
-    Some(ParsedItem { grantee, grantor, privileges })
-}
-
-/// The name at the start of a text, and the rest of the text.
-fn split_name(text: &str) -> Option<(String, &str)> {
-    let Some(mut rest) = text.strip_prefix('"') else {
-        let (name, rest) = text.split_at(text.find(|c| !is_plain(c)).unwrap_or(text.len()));
-        return Some((name.to_owned(), rest));
-    };
-    let mut name = String::new();
-    loop {
-        let (part, after) = rest.split_once('"')?;
-        name.push_str(part);
-        let Some(more) = after.strip_prefix('"') else { return Some((name, after)) };
-        name.push('"');
-        rest = more;
-    }
+fn no_role(name: &str) -> Error {
+    Error::new(sqlstate::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
 }

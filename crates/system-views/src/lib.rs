@@ -70,7 +70,7 @@ use catalog::system_tables::SystemTable;
 use catalog::{DescriptorId, SessionCatalog, Subset};
 use datum::{Batch, Result};
 
-pub use acl::{ParsedItem, parse as parse_acl_item, shown as shown_acl};
+pub use acl::shown as shown_acl;
 pub use activity::{WALSENDER_WAIT, split_peer};
 pub use addresses::{Address, addresses};
 pub use auxiliaries::describe as describe_auxiliary;

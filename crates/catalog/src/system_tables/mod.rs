@@ -1,7 +1,7 @@
 //! The tables of pg_catalog and information_schema: names, OIDs and columns as in PostgreSQL 15.
 //! [`postgresql_18`] has the differences of that version.
 //!
-//! Columns of these types are text: aclitem, xid8, inet, anyarray, and pg_lsn in views that are always empty.
+//! Columns of these types are text: xid8, inet, anyarray, and pg_lsn in views that are always empty.
 
 #[macro_use]
 mod table;

@@ -1,6 +1,7 @@
 //! The tables and views of pg_catalog, except for statistics.
 
 use datum::Type::*;
+use datum::builtin::aclitem;
 
 use super::table::SystemTable;
 use crate::streams::Lsn;
@@ -27,7 +28,7 @@ system_tables! { PG_CATALOG:
         attrelid Oid, attname Name, atttypid Oid, attstattarget Int4, attlen Int2, attnum Int2, attndims Int4,
         attcacheoff Int4, atttypmod Int4, attbyval Bool, attalign Char, attstorage Char, attcompression Char,
         attnotnull Bool, atthasdef Bool, atthasmissing Bool, attidentity Char, attgenerated Char,
-        attisdropped Bool, attislocal Bool, attinhcount Int4, attcollation Oid, attacl Array(&Text),
+        attisdropped Bool, attislocal Bool, attinhcount Int4, attcollation Oid, attacl aclitem::LIST,
         attoptions Array(&Text), attfdwoptions Array(&Text), attmissingval Text,
     }
     PG_AUTH_MEMBERS = pg_auth_members(1261) { roleid Oid, member Oid, grantor Oid, admin_option Bool }
@@ -56,7 +57,7 @@ system_tables! { PG_CATALOG:
         reltoastrelid Oid, relhasindex Bool, relisshared Bool, relpersistence Char, relkind Char,
         relnatts Int2, relchecks Int2, relhasrules Bool, relhastriggers Bool, relhassubclass Bool,
         relrowsecurity Bool, relforcerowsecurity Bool, relispopulated Bool, relreplident Char,
-        relispartition Bool, relrewrite Oid, relfrozenxid Xid, relminmxid Xid, relacl Array(&Text),
+        relispartition Bool, relrewrite Oid, relfrozenxid Xid, relminmxid Xid, relacl aclitem::LIST,
         reloptions Array(&Text), relpartbound NodeTree,
     }
     PG_COLLATION = pg_collation(3456) {
@@ -83,11 +84,11 @@ system_tables! { PG_CATALOG:
     PG_DATABASE = pg_database(1262) {
         oid Oid, datname Name, datdba Oid, encoding Int4, datlocprovider Char, datistemplate Bool,
         datallowconn Bool, datconnlimit Int4, datfrozenxid Xid, datminmxid Xid, dattablespace Oid,
-        datcollate Text, datctype Text, daticulocale Text, datcollversion Text, datacl Array(&Text),
+        datcollate Text, datctype Text, daticulocale Text, datcollversion Text, datacl aclitem::LIST,
     }
     PG_DB_ROLE_SETTING = pg_db_role_setting(2964) { setdatabase Oid, setrole Oid, setconfig Array(&Text) }
     PG_DEFAULT_ACL = pg_default_acl(826) {
-        oid Oid, defaclrole Oid, defaclnamespace Oid, defaclobjtype Char, defaclacl Array(&Text),
+        oid Oid, defaclrole Oid, defaclnamespace Oid, defaclobjtype Char, defaclacl aclitem::LIST,
     }
     PG_DEPEND = pg_depend(2608) {
         classid Oid, objid Oid, objsubid Int4, refclassid Oid, refobjid Oid, refobjsubid Int4, deptype Char,
@@ -106,11 +107,11 @@ system_tables! { PG_CATALOG:
         sourcefile Text, sourceline Int4, seqno Int4, name Text, setting Text, applied Bool, error Text,
     }
     PG_FOREIGN_DATA_WRAPPER = pg_foreign_data_wrapper(2328) {
-        oid Oid, fdwname Name, fdwowner Oid, fdwhandler Oid, fdwvalidator Oid, fdwacl Array(&Text),
+        oid Oid, fdwname Name, fdwowner Oid, fdwhandler Oid, fdwvalidator Oid, fdwacl aclitem::LIST,
         fdwoptions Array(&Text),
     }
     PG_FOREIGN_SERVER = pg_foreign_server(1417) {
-        oid Oid, srvname Name, srvowner Oid, srvfdw Oid, srvtype Text, srvversion Text, srvacl Array(&Text),
+        oid Oid, srvname Name, srvowner Oid, srvfdw Oid, srvtype Text, srvversion Text, srvacl aclitem::LIST,
         srvoptions Array(&Text),
     }
     PG_FOREIGN_TABLE = pg_foreign_table(3118) { ftrelid Oid, ftserver Oid, ftoptions Array(&Text) }
@@ -134,14 +135,14 @@ system_tables! { PG_CATALOG:
     }
     PG_INHERITS = pg_inherits(2611) { inhrelid Oid, inhparent Oid, inhseqno Int4, inhdetachpending Bool }
     PG_INIT_PRIVS = pg_init_privs(3394) {
-        objoid Oid, classoid Oid, objsubid Int4, privtype Char, initprivs Array(&Text),
+        objoid Oid, classoid Oid, objsubid Int4, privtype Char, initprivs aclitem::LIST,
     }
     PG_LANGUAGE = pg_language(2612) {
         oid Oid, lanname Name, lanowner Oid, lanispl Bool, lanpltrusted Bool, lanplcallfoid Oid,
-        laninline Oid, lanvalidator Oid, lanacl Array(&Text),
+        laninline Oid, lanvalidator Oid, lanacl aclitem::LIST,
     }
     PG_LARGEOBJECT = pg_largeobject(2613) { loid Oid, pageno Int4, data Bytea }
-    PG_LARGEOBJECT_METADATA = pg_largeobject_metadata(2995) { oid Oid, lomowner Oid, lomacl Array(&Text) }
+    PG_LARGEOBJECT_METADATA = pg_largeobject_metadata(2995) { oid Oid, lomowner Oid, lomacl aclitem::LIST }
     PG_LOCKS = pg_locks(12011) {
         locktype Text, database Oid, relation Oid, page Int4, tuple Int2, virtualxid Text, transactionid Xid,
         classid Oid, objid Oid, objsubid Int2, virtualtransaction Text, pid Int4, mode Text, granted Bool,
@@ -151,7 +152,7 @@ system_tables! { PG_CATALOG:
         schemaname Name, matviewname Name, matviewowner Name, tablespace Name, hasindexes Bool,
         ispopulated Bool, definition Text,
     }
-    PG_NAMESPACE = pg_namespace(2615) { oid Oid, nspname Name, nspowner Oid, nspacl Array(&Text) }
+    PG_NAMESPACE = pg_namespace(2615) { oid Oid, nspname Name, nspowner Oid, nspacl aclitem::LIST }
     PG_OPCLASS = pg_opclass(2616) {
         oid Oid, opcmethod Oid, opcname Name, opcnamespace Oid, opcowner Oid, opcfamily Oid, opcintype Oid,
         opcdefault Bool, opckeytype Oid,
@@ -162,7 +163,7 @@ system_tables! { PG_CATALOG:
         oprrest RegProc, oprjoin RegProc,
     }
     PG_OPFAMILY = pg_opfamily(2753) { oid Oid, opfmethod Oid, opfname Name, opfnamespace Oid, opfowner Oid }
-    PG_PARAMETER_ACL = pg_parameter_acl(6243) { oid Oid, parname Text, paracl Array(&Text) }
+    PG_PARAMETER_ACL = pg_parameter_acl(6243) { oid Oid, parname Text, paracl aclitem::LIST }
     PG_PARTITIONED_TABLE = pg_partitioned_table(3350) {
         partrelid Oid, partstrat Char, partnatts Int2, partdefid Oid, partattrs Int2Vector,
         partclass OidVector, partcollation OidVector, partexprs NodeTree,
@@ -188,7 +189,7 @@ system_tables! { PG_CATALOG:
         proisstrict Bool, proretset Bool, provolatile Char, proparallel Char, pronargs Int2,
         pronargdefaults Int2, prorettype Oid, proargtypes OidVector, proallargtypes Array(&Oid),
         proargmodes Array(&Char), proargnames Array(&Text), proargdefaults NodeTree, protrftypes Array(&Oid),
-        prosrc Text, probin Text, prosqlbody NodeTree, proconfig Array(&Text), proacl Array(&Text),
+        prosrc Text, probin Text, prosqlbody NodeTree, proconfig Array(&Text), proacl aclitem::LIST,
     }
     PG_PUBLICATION = pg_publication(6104) {
         oid Oid, pubname Name, pubowner Oid, puballtables Bool, pubinsert Bool, pubupdate Bool,
@@ -291,7 +292,7 @@ system_tables! { PG_CATALOG:
         hastriggers Bool, rowsecurity Bool,
     }
     PG_TABLESPACE = pg_tablespace(1213) {
-        oid Oid, spcname Name, spcowner Oid, spcacl Array(&Text), spcoptions Array(&Text),
+        oid Oid, spcname Name, spcowner Oid, spcacl aclitem::LIST, spcoptions Array(&Text),
     }
     PG_TIMEZONE_ABBREVS = pg_timezone_abbrevs(12149) { abbrev Text, utc_offset Interval, is_dst Bool }
     PG_TIMEZONE_NAMES = pg_timezone_names(12014) { name Text, abbrev Text, utc_offset Interval, is_dst Bool }
@@ -322,7 +323,7 @@ system_tables! { PG_CATALOG:
         typsubscript RegProc, typelem Oid, typarray Oid, typinput RegProc, typoutput RegProc,
         typreceive RegProc, typsend RegProc, typmodin RegProc, typmodout RegProc, typanalyze RegProc,
         typalign Char, typstorage Char, typnotnull Bool, typbasetype Oid, typtypmod Int4, typndims Int4,
-        typcollation Oid, typdefaultbin NodeTree, typdefault Text, typacl Array(&Text),
+        typcollation Oid, typdefaultbin NodeTree, typdefault Text, typacl aclitem::LIST,
     }
     PG_USER = pg_user(12015) { like PG_SHADOW }
     PG_USER_MAPPING = pg_user_mapping(1418) { oid Oid, umuser Oid, umserver Oid, umoptions Array(&Text) }

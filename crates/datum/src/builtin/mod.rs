@@ -10,6 +10,7 @@
 //!
 //! The functions and operators of these types are in `sql_eval::builtin`.
 
+pub mod aclitem;
 pub mod bit;
 pub mod cstring;
 pub mod geometry;
@@ -105,6 +106,7 @@ builtins! {
     Cube => crate::extensions::cube::CUBE,
     Earth => crate::extensions::cube::earth::EARTH,
     QueryInt => crate::extensions::query_int::QUERY_INT,
+    AclItem => aclitem::ACLITEM,
 }
 
 /// An input function: from text to the bytes of a value.

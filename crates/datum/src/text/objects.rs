@@ -1,16 +1,27 @@
-//! The text of `regclass` and its relatives, also inside of arrays and rows. The caller knows the catalog.
+//! The text of `regclass` and its relatives, and the input of `aclitem`, also inside of arrays and rows. The caller
+//! knows the catalog.
 
 use super::{array, composite};
+use crate::builtin::aclitem;
 use crate::error::Result;
 use crate::settings::FormatSettings;
 use crate::{ColumnType, Datum, Type};
 
 /// Whether the text of a type has names of objects. The type `record` does not say: see [`value_has_names`].
 pub fn has_names(ty: Type) -> bool {
+    has_part(ty, Type::is_object)
+}
+
+/// Whether the input of a type looks up names.
+pub fn reads_names(ty: Type) -> bool {
+    has_part(ty, |part| part.is_object() || part == aclitem::TYPE)
+}
+
+fn has_part(ty: Type, is_wanted: fn(Type) -> bool) -> bool {
     match ty {
-        Type::Array(element) => has_names(*element),
-        Type::Composite(found) => found.fields().iter().any(|field| has_names(field.ty.ty)),
-        other => other.is_object(),
+        Type::Array(element) => has_part(*element, is_wanted),
+        Type::Composite(found) => found.fields().iter().any(|field| has_part(field.ty.ty, is_wanted)),
+        other => is_wanted(other),
     }
 }
 
@@ -34,7 +45,7 @@ pub fn value_has_names(value: &Datum, ty: Type) -> bool {
     }
 }
 
-/// [`super::from_text`], where `find` gives the OID for the name of an object.
+/// [`super::from_text`], where `find` gives the OID for the name of an object, and reads an `aclitem`.
 pub fn from_text(
     text: &str,
     ty: ColumnType,
@@ -43,7 +54,7 @@ pub fn from_text(
 ) -> Result<Datum> {
     let part = |text: &str, ty: ColumnType| from_text(text, ty, settings, find);
     match ty.ty {
-        other if !has_names(other) => super::from_text(text, ty, settings),
+        other if !reads_names(other) => super::from_text(text, ty, settings),
         Type::Array(element) => array::parse(text, ColumnType::with_typmod(*element, ty.typmod), &part),
         Type::Composite(found) => composite::parse(text, found, &part),
         _ if text == "-" || text.trim().parse::<u32>().is_ok() => super::from_text(text, ty, settings),

@@ -581,7 +581,7 @@ impl Session {
                         None => Cow::Borrowed(utf8(bytes)?),
                         Some(encoding) => encoding.decode(bytes)?,
                     };
-                    match datum::text::objects::has_names(*ty) {
+                    match datum::text::objects::reads_names(*ty) {
                         true => self.object_named(&text, *ty)?,
                         false => datum::text::from_text(&text, (*ty).into(), &settings)?,
                     }

@@ -2,6 +2,7 @@
 //!
 //! The generated table in `registry` lists most of them.
 
+mod aclitem;
 pub(crate) mod aggregate;
 pub(crate) mod bit;
 pub(crate) mod geometry;
@@ -24,6 +25,7 @@ use crate::functions::registry::OperatorRow;
 /// The tables that [`crate::function`] merges into the registry.
 pub(crate) static PARTS: &[&Part] = &[
     &registry::PART,
+    &aclitem::PART,
     &tid::PART,
     &xid8::PART,
     &snapshot::PART,

@@ -209,7 +209,7 @@ pub(crate) fn cast_value(
         return Ok(value);
     }
     if let (Datum::Array(array), Type::Array(source), Type::Array(target)) = (&value, from, to.ty)
-        && (source.is_textual() && objects::has_names(*target)
+        && (source.is_textual() && objects::reads_names(*target)
             || target.is_textual() && (objects::has_names(*source) || *source == Type::Record))
     {
         let element = ColumnType::with_typmod(*target, to.typmod);
@@ -231,7 +231,7 @@ pub(crate) fn cast_value(
         return ctx.session.call(object_in(to.ty), &[value]);
     }
     if from.is_textual()
-        && objects::has_names(to.ty)
+        && objects::reads_names(to.ty)
         && let Some(text) = value.as_str()
     {
         return read_value(text, to, ctx.settings(), ctx.session);

@@ -11,6 +11,7 @@ pub fn names() -> impl Iterator<Item = &'static str> {
     let objects = datum::types::all_types().map(|facts| facts.ty).filter(|ty| ty.is_object());
     let casts = objects.flat_map(|ty| [super::object_in(ty), super::object_out(ty)]);
     let others = [
+        "aclitemin",
         "setseed",
         crate::domains::SESSION_FUNCTION,
         crate::extensions::SECRET_BYTES,
@@ -104,6 +105,7 @@ session! {
     to_regcollation;
     oidvectortypes;
     acldefault;
+    makeaclitem;
     has_table_privilege;
     has_schema_privilege;
     has_database_privilege;

@@ -8,7 +8,8 @@ use sql_eval::Expr;
 use sql_eval::function::{self, Function};
 
 use super::Binder;
-use super::coerce::{Candidate, Choice, Coercion, resolve_polymorphic, result_type};
+use super::catalog_types::TEXTS;
+use super::coerce::{Candidate, Choice, Coercion, can_coerce, resolve_polymorphic, result_type};
 use super::errors::no_function;
 use super::set_functions::{CHECK_ROUTINE, set_functions};
 use crate::logical::{same_expr, volatile};
@@ -124,7 +125,8 @@ impl Binder<'_> {
                 self.add_search_definitions(function, &mut out)?;
                 self.refuse_json_cast(function.name, &out)?;
                 let ty = result_type(function.ret, function.args, &wanted);
-                let call = self.with_semantics(Expr::Call { function, args: out, ty });
+                let call =
+                    self.with_shown_result(self.with_semantics(Expr::Call { function, args: out, ty }))?;
                 Ok(Some(self.by_order_keys(self.ignoring_padding(call))))
             }
             Choice::Several => Err(Error::new(
@@ -318,6 +320,13 @@ impl Binder<'_> {
             return Ok(None);
         }
         let all = set_functions(name);
+        // The function also reads the texts that stand for access control lists.
+        if let ("aclexplode", [list]) = (name, types)
+            && !self.has_catalog_types()
+            && can_coerce(*list, TEXTS, Coercion::Implicit)
+        {
+            return Ok(all.first().map(|function| (function, vec![TEXTS])));
+        }
         let candidates: Vec<Candidate<'_>> = all
             .iter()
             .enumerate()

@@ -578,8 +578,9 @@ impl Binder<'_> {
                 });
             }
             nested
-                if datum::text::objects::has_names(nested)
-                    && datum::text::from_text(text, to, self.ctx.settings).is_err() =>
+                if datum::text::objects::reads_names(nested)
+                    && (!datum::text::objects::has_names(nested)
+                        || datum::text::from_text(text, to, self.ctx.settings).is_err()) =>
             {
                 let expr = Box::new(Expr::Const(Datum::text(text), Type::Text));
                 return Ok(Expr::Cast { expr, to, explicit: true });

@@ -173,12 +173,13 @@ impl Binder<'_> {
 
     /// A scan of the rows of a table that the user may read.
     pub(super) fn read(&mut self, table: &Arc<TableDescriptor>) -> Result<(Rel, Vec<ColId>)> {
-        let (mut rel, cols) = self.scan(table);
+        let (rel, cols) = self.scan(table);
         match &rel {
             // Privileges name the columns of a system table by their numbers in its computed rows.
             Rel::Virtual { table, cols } => self.note_read(table, cols),
             _ => self.note_read(table, &cols),
         }
+        let mut rel = self.with_shown_types(rel);
         let Some(&first) = cols.first() else { return Ok((rel, cols)) };
         self.policies.scan_owners.extend(self.policies.view_owner.map(|owner| (first, owner)));
         if let Some(policies) = self.policies(table, self.policies.view_owner)? {

@@ -154,6 +154,7 @@ impl Binder<'_> {
         let context = BindContext { params: &hints, ..*self.ctx };
         let mut inner = Binder::new(self.catalog, &context, parsed.source.clone());
         inner.routine.variables = Some(&parameters);
+        inner.is_before_version_9 = self.is_before_version_9;
         if function.has_standard_body {
             inner.enter_body(function);
         }

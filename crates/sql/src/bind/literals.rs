@@ -21,7 +21,7 @@ impl InferredParam {
     /// Whether the binder needs no catalog for a literal in this place.
     pub fn takes_literals(&self) -> bool {
         !any_part(self.ty.ty, &|ty| ty.is_object() || ty.is_row() || ty == Type::Void)
-            && !datum::text::objects::has_names(self.ty.ty)
+            && !datum::text::objects::reads_names(self.ty.ty)
     }
 
     /// The value that the binder would give to a literal in this place.

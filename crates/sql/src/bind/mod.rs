@@ -14,6 +14,7 @@ mod bound;
 mod by_row;
 mod call;
 mod cast_call;
+mod catalog_types;
 mod cluster_settings;
 mod coerce;
 pub(crate) mod collation;

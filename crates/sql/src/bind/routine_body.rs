@@ -294,8 +294,17 @@ impl Binder<'_> {
         };
         let no_rows = "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.";
         let actual = actual.ok_or_else(|| mismatch(no_rows.to_owned()))?;
-        let mut coerce =
-            |value: Expr, to: ColumnType| self.try_coerce(value, NO_POS, to, Coercion::Assignment);
+        let mut coerce = |value: Expr, to: ColumnType| {
+            // The row type of a system table has `aclitem[]` where an older body reads `text[]`.
+            let is_older =
+                to.ty == datum::builtin::aclitem::LIST && value.ty() == super::catalog_types::TEXTS;
+            self.try_coerce(
+                value,
+                NO_POS,
+                to,
+                if is_older { Coercion::Explicit } else { Coercion::Assignment },
+            )
+        };
         let mut values: Vec<Expr> =
             actual.iter().zip(0..).map(|((_, ty), at)| Expr::Param(at, *ty)).collect();
         if columns.is_none() && ty != Type::Record {

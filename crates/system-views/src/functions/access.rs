@@ -9,6 +9,8 @@ use super::{CatalogCall, CatalogFunction, function, oid, rows_of};
 pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("acldefault", acldefault),
     function("aclexplode", aclexplode),
+    function("aclitemin", aclitemin),
+    function("makeaclitem", makeaclitem),
     function("has_table_privilege", has_privilege),
     function("has_schema_privilege", has_privilege),
     function("has_database_privilege", has_privilege),
@@ -34,8 +36,19 @@ fn acldefault(call: &CatalogCall<'_>) -> Result<Datum> {
 
 fn aclexplode(call: &CatalogCall<'_>) -> Result<Datum> {
     let [acl] = call.args()?;
-    let rows = crate::acl::explode(call.snapshot(), acl.as_array().map_or(&[][..], |array| &array.items))?;
+    let rows = crate::acl::explode(call.snapshot(), acl)?;
     Ok(rows_of(&[Type::Oid, Type::Oid, Type::Text, Type::Bool], rows.into_iter()))
+}
+
+fn aclitemin(call: &CatalogCall<'_>) -> Result<Datum> {
+    let [text] = call.args()?;
+    crate::acl::read(call.snapshot(), text.as_str().unwrap_or_default())
+}
+
+fn makeaclitem(call: &CatalogCall<'_>) -> Result<Datum> {
+    let [grantee, grantor, names] = call.args()?;
+    let names = names.as_str().unwrap_or_default();
+    crate::acl::make(call.snapshot(), [oid(grantee), oid(grantor)], names, call.flag(3))
 }
 
 fn pg_get_acl(call: &CatalogCall<'_>) -> Result<Datum> {

@@ -173,7 +173,7 @@ impl Binder<'_> {
         for column in source.columns.iter().filter(|c| !c.hidden) {
             let mut spec = ColumnSpec {
                 name: column.name.clone(),
-                ty: column.ty,
+                ty: self.shown_type(column.ty),
                 not_null: !column.nullable,
                 default: None,
                 generated: GeneratedSpec::No,
@@ -358,6 +358,7 @@ impl Binder<'_> {
             if columns.iter().any(|c| c.name == column) {
                 return Err(duplicate_column(&column));
             }
+            self.require_catalog_type(meta.ty.ty)?;
             if meta.ty.ty == Type::Record || meta.ty.ty.innermost() == datum::builtin::cstring::TYPE {
                 return Err(Error::new(
                     sqlstate::INVALID_TABLE_DEFINITION,

@@ -257,7 +257,7 @@ impl Binder<'_> {
                 .ok_or_else(|| without_position(crate::bind::missing_relation(table)))?;
             let found = table.columns.iter().find(|c| c.name == column.text.as_str() && !c.hidden);
             let found = found.ok_or_else(|| super::names::no_column(column, Some(&table.name)))?.ty;
-            let found = found.without_modifier();
+            let found = self.shown_type(found).without_modifier();
             notices.push(format!(
                 "type reference {}%TYPE converted to {}",
                 super::full(parts),

@@ -63,7 +63,7 @@ impl Binder<'_> {
                 let message = format!("column \"{column}\" has pseudo-type cstring");
                 return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message));
             }
-
+            self.require_catalog_type(meta.ty.ty)?;
             columns.push((column, meta.ty));
         }
         // The text of the query, from WITH or SELECT on.

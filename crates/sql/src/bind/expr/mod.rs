@@ -312,7 +312,9 @@ impl Binder<'_> {
         if is_unknown && matches!(inner.kind, ExprKind::String(_) | ExprKind::Null) {
             return self.expr(inner);
         }
-
+        if let Some(value) = self.any_array_cast(inner, ty, pos)? {
+            return Ok(value);
+        }
         let to = self.resolve_type(ty)?;
         // ARRAY[…]::type[]: the elements are cast one by one.
         if let (ExprKind::Array(items), Some(element)) = (&inner.kind, to.element()) {

@@ -30,7 +30,11 @@ impl Binder<'_> {
             _ => None,
         };
         let named = match base.or(self.member_type(&ty.name)?) {
-            Some(base) => ColumnType::plain(base),
+            Some(base) => match self.require_catalog_type(base) {
+                Ok(()) => ColumnType::plain(base),
+                // An older definition may mean a user's type of that name.
+                Err(inactive) => self.user_type(&ty.name)?.ok_or_else(|| inactive.at(at))?,
+            },
             None => self.user_type(&ty.name)?.ok_or_else(missing)?,
         };
         let base = named.ty;

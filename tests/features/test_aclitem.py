@@ -1,0 +1,39 @@
+"""Access control lists are `text[]` before cluster version 9. crates/exec/testdata/aclitem.sql tests the type itself."""
+
+from collections.abc import Callable
+
+import psycopg
+import pytest
+
+from harness import Node, eventually
+
+OLDER = """
+    CREATE TABLE ledger (); GRANT SELECT ON ledger TO PUBLIC;
+    CREATE VIEW readers AS SELECT relacl, item FROM pg_class, unnest(relacl) item WHERE relname = 'ledger' AND item LIKE '=r%';
+    CREATE VIEW grants AS SELECT privilege_type FROM pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)) || '{}'::text[])
+        WHERE relname = 'ledger' AND grantee = 0;
+    CREATE FUNCTION ledgers() RETURNS SETOF pg_class BEGIN ATOMIC SELECT * FROM pg_class WHERE relname = 'ledger'; END;
+    CREATE TABLE saved AS SELECT relacl FROM pg_class WHERE relname = 'ledger';
+    CREATE TABLE similar_rows (LIKE pg_namespace)
+"""
+TYPES = """SELECT DISTINCT atttypid::regtype::text FROM pg_attribute
+    WHERE attrelid IN ('readers'::regclass, 'saved'::regclass, 'similar_rows'::regclass) AND attname LIKE '%acl'"""
+
+
+@pytest.mark.long
+def test_older_definitions_keep_their_texts(start: Callable[..., Node]) -> None:
+    node = start(flags=["--hold-version", "8"])
+    node.sql(OLDER)
+    for statement in "CREATE TABLE t (acl aclitem[])", "CREATE VIEW v AS SELECT makeaclitem(0, 10, 'SELECT', false)::text", \
+            "CREATE TABLE t AS SELECT relacl FROM ledgers()":
+        with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="needs cluster version 9"):
+            node.sql(statement)
+    node.stop()
+    node.flags = []
+    node.start()
+    eventually(lambda: node.sql("SELECT pg_typeof(relacl)::text FROM pg_class LIMIT 1") == [("aclitem[]",)])
+    assert node.sql("SELECT item FROM readers") == [("=r/root",)]
+    assert node.sql("TABLE grants") == [("SELECT",)]
+    assert node.sql("SELECT relacl[2]::text FROM ledgers()") == [("=r/root",)]
+    assert node.sql(TYPES) == [("text[]",)]
+    node.sql("INSERT INTO saved SELECT relacl FROM pg_class WHERE relname = 'ledger'; CREATE TABLE t (acl aclitem[])")
