@@ -40,6 +40,7 @@ CREATE FUNCTION ledgers() RETURNS SETOF pg_class LANGUAGE sql AS $$ SELECT * FRO
 SELECT relacl[3] FROM ledgers();
 -- anyarray
 SELECT NULL::pg_catalog."anyarray" IS NULL AS absent, attmissingval::pg_catalog."anyarray", pg_typeof(ARRAY[1]::anyarray) FROM pg_attribute WHERE attrelid = 'ledger'::regclass AND attnum = 1;
+SELECT a::anyarray FROM (SELECT '{ab}'::varchar(2)[] AS a) v;
 SELECT 'a'::text::anyarray;
 DROP TABLE ledger;
 DROP ROLE acl_owner, "acl ""reader""";

@@ -75,12 +75,7 @@ impl Binder<'_> {
         ty: &TypeName,
         pos: Pos,
     ) -> Result<Option<Expr>> {
-        let is_named = match ty.name.as_slice() {
-            [name] => name.text == "anyarray",
-            [schema, name] => schema.text == "pg_catalog" && name.text == "anyarray",
-            _ => false,
-        };
-        if !is_named || ty.array || !ty.modifiers.is_empty() || !self.has_catalog_types() {
+        if !is_any_array(ty) || !self.has_catalog_types() {
             return Ok(None);
         }
         let value = self.expr(inner)?;
@@ -100,6 +95,16 @@ impl Binder<'_> {
             }
         }
     }
+}
+
+/// Whether a name is that of `anyarray`.
+pub(super) fn is_any_array(ty: &TypeName) -> bool {
+    let is_named = match ty.name.as_slice() {
+        [name] => name.text == "anyarray",
+        [schema, name] => schema.text == "pg_catalog" && name.text == "anyarray",
+        _ => false,
+    };
+    is_named && !ty.array && ty.modifiers.is_empty()
 }
 
 /// An access control list as `text[]`. Other values stay.

@@ -25,7 +25,7 @@ impl Binder<'_> {
             && let Some(written) = list.iter().find(|item| item.expr.pos == pos)
             && let ExprKind::Cast(_, ty) = &written.expr.kind
             && ty.modifiers.is_empty()
-            && self.resolve_type(ty)?.typmod == -1
+            && (super::catalog_types::is_any_array(ty) || self.resolve_type(ty)?.typmod == -1)
         {
             return Ok(self.new_col(name, value.ty().into()));
         }
