@@ -30,9 +30,10 @@ impl Router {
     /// CO5 and CO6: whether no request of this node can get the present state of a range.
     fn is_out_of_reach(&self, range: &RangeDescriptor) -> bool {
         // The descriptor of a single node lists no replica at first.
-        let Some(why) = self.without_quorum(range).filter(|_| range.voters().next().is_some()) else {
+        if range.voters().next().is_none() {
             return false;
-        };
+        }
+        let Some(why) = self.without_quorum(range) else { return false };
         // This node does not know whom a voter behind a relay reaches. It may lead, so only a failed search tells.
         !range.voters().any(|node| self.0.view.is_relayed(node))
             || self.0.given_up.lately().is_some_and(|known| known.contains(&why))
