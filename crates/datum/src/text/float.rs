@@ -99,8 +99,8 @@ fn shortest<F: Float + LowerExp + FromStr>(value: F, bits: u32) -> Buffer {
     let _ = write!(buffer, "{value:e}");
     let (mantissa, exponent, _) = value.integer_decode();
     let lowest_bit = i32::from(exponent) + mantissa.trailing_zeros().cast_signed();
-    // Most values have too many binary places for either case.
-    if lowest_bit < -TIE_PLACES_MAX {
+    // Only a float whose neighbours are 2 or more away can have a form that lies halfway.
+    if exponent <= 0 && !may_be_tie(-lowest_bit, -i32::from(exponent)) {
         return buffer;
     }
     let Some(form) = Decimal::of(buffer.text()) else { return buffer };
@@ -127,8 +127,12 @@ fn shortest<F: Float + LowerExp + FromStr>(value: F, bits: u32) -> Buffer {
     exact.find(|exact| Decimal::of(exact.text()).is_some_and(|form| !form.is_halfway(bits))).unwrap_or(buffer)
 }
 
-/// A tie has at most 18 digits, and a value with `n` binary places has at least those of `5^n`.
-const TIE_PLACES_MAX: i32 = 25;
+/// Whether a value with so many binary `places`, and as many decimal ones, can lie between two shortest forms. The
+/// floats around it are 2^-`precision` apart. One decimal place less must read back, and two less must not always do so.
+/// A decimal place takes between 3 and 4 bits, so this leaves very few values to check.
+fn may_be_tie(places: i32, precision: i32) -> bool {
+    (3 * (places - 2) - 1..=4 * (places - 1)).contains(&precision)
+}
 
 /// The size of a number: `digits` × 10^`exponent`.
 #[derive(Clone, Copy)]
