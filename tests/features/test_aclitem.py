@@ -35,5 +35,6 @@ def test_older_definitions_keep_their_texts(start: Callable[..., Node]) -> None:
     assert node.sql("SELECT item FROM readers") == [("=r/root",)]
     assert node.sql("TABLE grants") == [("SELECT",)]
     assert node.sql("SELECT relacl[2]::text FROM ledgers()") == [("=r/root",)]
+    assert node.sql("SELECT pg_input_is_valid('nobody=r/root', 'aclitem')") == [(False,)]
     assert node.sql(TYPES) == [("text[]",)]
     node.sql("INSERT INTO saved SELECT relacl FROM pg_class WHERE relname = 'ledger'; CREATE TABLE t (acl aclitem[])")

@@ -153,7 +153,9 @@ impl Interpreter<'_, '_> {
             (Datum::Record(_), None) if to.ty == Type::Record => return Ok(value.datum),
             _ if has_cast => Expr::Const(value.datum, value.ty),
             // Only a cast can look up the names of objects.
-            _ if to.ty.innermost().is_object() => Expr::Const(Datum::text(self.format(&value)?), Type::Text),
+            _ if datum::text::objects::reads_names(to.ty) => {
+                Expr::Const(Datum::text(self.format(&value)?), Type::Text)
+            }
             _ => {
                 let (text, session) = (self.format(&value)?, self.frame.session());
                 Expr::Const(datum::text::from_text(&text, to.ty.into(), &session.format)?, to.ty)

@@ -8,7 +8,8 @@ use datum::{Datum, Type};
 use super::Part;
 use crate::EvalContext;
 use crate::function::ArgType::{self, Exact};
-use crate::functions::declare::{BOOL, TEXT, behind, f};
+use crate::function::Comparison;
+use crate::functions::declare::{BOOL, TEXT, behind, comparison, f};
 use crate::functions::registry::o;
 use crate::functions::type_io::{PLAIN, output, read};
 use crate::functions::{arity, compare, session};
@@ -22,7 +23,7 @@ pub(super) static PART: Part = Part {
         f("aclitemin", 1031, PLAIN, ITEM, Stable, |args, ctx| read(args, TYPE, ctx)),
         output("aclitemout", 1032, &[ITEM], Stable),
         behind("@>", f("aclcontains", 1037, &[Exact(LIST), ITEM], BOOL, Immutable, contains)),
-        behind("=", f("aclitemeq", 1062, &[ITEM, ITEM], BOOL, Immutable, compare::eq)),
+        comparison("aclitemeq", 1062, &[ITEM, ITEM], Comparison::Eq, compare::eq),
         f("makeaclitem", 1365, &[OID, OID, TEXT, BOOL], ITEM, Stable, session::makeaclitem),
     ],
     operators: &[o("@>", 968, 1037, "", ""), o("=", 974, 1062, "=", "")],

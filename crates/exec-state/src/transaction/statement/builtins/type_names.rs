@@ -1,6 +1,7 @@
 //! Functions that take a type by its name or OID: `pg_input_is_valid` and its relatives.
 
 use datum::error::sqlstate;
+use datum::text::objects::reads_names;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::EvalContext;
 use sql_eval::expr::Session as _;
@@ -44,9 +45,7 @@ fn input_error(call: &Call<'_>) -> Result<Datum> {
     let value = sql_eval::functions::read_value(call.text(0), ty, context.settings(), call.session);
     match value.and_then(|value| sql_eval::domains::checked(value, ty, false, &context)) {
         Ok(_) => Ok(Datum::Null),
-        Err(error)
-            if error.is_invalid_value() || (ty.ty.innermost().is_object() && names_nothing(&error)) =>
-        {
+        Err(error) if error.is_invalid_value() || (reads_names(ty.ty) && names_nothing(&error)) => {
             let fields = error.fields();
             let texts = [
                 Some(fields.message.as_str()),
