@@ -13,9 +13,15 @@ OLDER = """
     CREATE VIEW grants AS SELECT privilege_type FROM pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)) || '{}'::text[])
         WHERE relname = 'ledger' AND grantee = 0;
     CREATE FUNCTION ledgers() RETURNS SETOF pg_class BEGIN ATOMIC SELECT * FROM pg_class WHERE relname = 'ledger'; END;
+    CREATE FUNCTION returned() RETURNS SETOF pg_class LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN
+        RETURN QUERY SELECT * FROM pg_class WHERE relname = 'ledger';
+        FOR r IN SELECT * FROM pg_class WHERE relname = 'ledger' LOOP RETURN NEXT r; END LOOP; END $$;
+    CREATE FUNCTION last_item(c pg_class) RETURNS text LANGUAGE sql AS 'SELECT c.relacl[2]::text';
+    CREATE VIEW passed AS SELECT last_item(c) FROM pg_class c WHERE relname = 'ledger';
     CREATE TABLE saved AS SELECT relacl FROM pg_class WHERE relname = 'ledger';
     CREATE TABLE similar_rows (LIKE pg_namespace)
 """
+ROW_TYPES = "SELECT relacl[2]::text FROM returned() UNION ALL TABLE passed"
 TYPES = """SELECT DISTINCT atttypid::regtype::text FROM pg_attribute
     WHERE attrelid IN ('readers'::regclass, 'saved'::regclass, 'similar_rows'::regclass) AND attname LIKE '%acl'"""
 
@@ -24,6 +30,7 @@ TYPES = """SELECT DISTINCT atttypid::regtype::text FROM pg_attribute
 def test_older_definitions_keep_their_texts(start: Callable[..., Node]) -> None:
     node = start(flags=["--hold-version", "8"])
     node.sql(OLDER)
+    assert node.sql(ROW_TYPES) == [("=r/root",)] * 3
     for statement in "CREATE TABLE t (acl aclitem[])", "CREATE VIEW v AS SELECT makeaclitem(0, 10, 'SELECT', false)::text", \
             "CREATE TABLE t AS SELECT relacl FROM ledgers()":
         with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="needs cluster version 9"):
@@ -33,6 +40,7 @@ def test_older_definitions_keep_their_texts(start: Callable[..., Node]) -> None:
     node.start()
     eventually(lambda: node.sql("SELECT pg_typeof(relacl)::text FROM pg_class LIMIT 1") == [("aclitem[]",)])
     assert node.sql("SELECT item FROM readers") == [("=r/root",)]
+    assert node.sql(ROW_TYPES) == [("=r/root",)] * 3
     assert node.sql("TABLE grants") == [("SELECT",)]
     assert node.sql("SELECT relacl[2]::text FROM ledgers()") == [("=r/root",)]
     assert node.sql("SELECT pg_input_is_valid('nobody=r/root', 'aclitem')") == [(False,)]

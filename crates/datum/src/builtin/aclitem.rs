@@ -17,6 +17,8 @@ use crate::{Datum, Type, get};
 pub const TYPE: Type = Type::Builtin(Builtin::AclItem);
 /// The type of an access control list.
 pub const LIST: Type = Type::Array(&TYPE);
+/// The type of a list before cluster version 9, and in the definitions of that time.
+pub const TEXTS: Type = Type::Array(&Type::Text);
 
 /// The letters of the privileges, in the order of the text.
 const LETTERS: &str = "arwdDxtXUCTcsAm";
@@ -135,6 +137,12 @@ pub fn items(list: &Datum) -> Result<Vec<Item>> {
         return Err(invalid("ACL arrays must be one-dimensional"));
     }
     array.items.iter().map(Item::of).collect()
+}
+
+/// Whether a value may be an older list. It fills a field of a row without a written cast, because the row types of
+/// system tables always have [`LIST`].
+pub fn is_older_list(given: Type, wanted: Type) -> bool {
+    wanted == LIST && given == TEXTS
 }
 
 fn input(text: &str) -> Result<Vec<u8>> {

@@ -1,6 +1,7 @@
 //! RETURN, RETURN NEXT and RETURN QUERY. A scalar is converted to the result type. A row must have the right types.
 
 use catalog::RoutineKind;
+use datum::builtin::aclitem::is_older_list;
 use datum::error::sqlstate;
 use datum::value::FieldNames;
 use datum::{ColumnType, Datum, Error, Result, Type};
@@ -104,13 +105,13 @@ impl Interpreter<'_, '_> {
         let outcome = self.run(&ready).await?;
         for mut row in outcome.rows {
             let datum = match &expected {
-                Some(expected) => self.checked_row(expected, row).await?,
+                Some(expected) => self.checked_row(expected, row, &columns.types).await?,
                 None if scalar.ty == Type::Record => {
                     Datum::named_record(row, columns.types.clone(), columns.names.clone())
                 }
                 None => {
-                    self.convert(Value { datum: row.pop().unwrap_or_default(), ty: scalar.ty }, scalar)
-                        .await?
+                    let ty = columns.types.last().copied().unwrap_or(scalar.ty);
+                    self.convert(Value { datum: row.pop().unwrap_or_default(), ty }, scalar).await?
                 }
             };
             self.add_row(datum)?;
@@ -181,7 +182,8 @@ impl Interpreter<'_, '_> {
             (Datum::Record(row), true) => match self.expected() {
                 Some(expected) => {
                     check_types(&row.types, &expected.types, mismatch)?;
-                    Value { datum: self.checked_row(&expected, row.fields.clone()).await?, ty: ty.ty }
+                    let datum = self.checked_row(&expected, row.fields.clone(), &row.types).await?;
+                    Value { datum, ty: ty.ty }
                 }
                 None => value,
             },
@@ -190,10 +192,15 @@ impl Interpreter<'_, '_> {
         self.convert(value, ty).await
     }
 
-    /// A row of the result from values of the right types. Applies the modifiers and domains of its columns.
-    async fn checked_row(&mut self, expected: &ResultColumns, mut fields: Vec<Datum>) -> Result<Datum> {
-        for (field, ty) in fields.iter_mut().zip(&expected.types) {
-            *field = self.convert(Value { datum: std::mem::take(field), ty: ty.ty }, *ty).await?;
+    /// A row of the result from values whose `types` have passed [`check_types`]. Applies the modifiers and domains of its columns.
+    async fn checked_row(
+        &mut self,
+        expected: &ResultColumns,
+        mut fields: Vec<Datum>,
+        types: &[Type],
+    ) -> Result<Datum> {
+        for ((field, ty), to) in fields.iter_mut().zip(types).zip(&expected.types) {
+            *field = self.convert(Value { datum: std::mem::take(field), ty: *ty }, *to).await?;
         }
         Ok(self.row(expected, fields))
     }
@@ -214,9 +221,10 @@ fn not_a_row() -> Error {
     Error::new(sqlstate::DATATYPE_MISMATCH, message)
 }
 
-/// Returns 42804 unless a row has exactly the wanted types.
+/// Returns 42804 unless a row has exactly the wanted types, or an older access control list for a newer one.
 fn check_types(given: &[Type], wanted: &[ColumnType], message: &str) -> Result<()> {
-    let differs = given.iter().zip(wanted).enumerate().find(|(_, (given, wanted))| **given != wanted.ty);
+    let fits = |given: Type, wanted: Type| given == wanted || is_older_list(given, wanted);
+    let differs = given.iter().zip(wanted).enumerate().find(|(_, (given, wanted))| !fits(**given, wanted.ty));
     let detail = match differs {
         Some((at, (given, wanted))) => {
             format!("Returned type {given} does not match expected type {wanted} in column {}.", at + 1)

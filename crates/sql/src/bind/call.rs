@@ -2,13 +2,13 @@
 //! of overloads and its messages.
 
 use base::version::Inactive;
+use datum::builtin::aclitem::TEXTS;
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::Expr;
 use sql_eval::function::{self, Function};
 
 use super::Binder;
-use super::catalog_types::TEXTS;
 use super::coerce::{Candidate, Choice, Coercion, can_coerce, resolve_polymorphic, result_type};
 use super::errors::no_function;
 use super::set_functions::{CHECK_ROUTINE, set_functions};

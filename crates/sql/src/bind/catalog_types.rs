@@ -4,17 +4,15 @@
 //! definitions of that time, which may pass them to functions of texts.
 
 use base::version::Inactive;
-use datum::builtin::aclitem;
+use datum::builtin::aclitem::{self, TEXTS};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::Expr;
 
 use super::Binder;
+use super::coerce::Coercion;
 use crate::logical::Rel;
 use crate::parse::ast::{self, Pos, TypeName};
-
-/// The type of an access control list in version 0.5.0.
-pub(super) const TEXTS: Type = Type::Array(&Type::Text);
 
 impl Binder<'_> {
     /// Whether the text that is being bound has these types.
@@ -95,6 +93,11 @@ impl Binder<'_> {
             }
         }
     }
+}
+
+/// How a value is converted to a field or a result: `how`, unless it is an [older list](aclitem::is_older_list).
+pub(super) fn coercion_to_field(from: Type, to: Type, how: Coercion) -> Coercion {
+    if aclitem::is_older_list(from, to) { Coercion::Explicit } else { how }
 }
 
 /// Whether a name is that of `anyarray`.

@@ -71,7 +71,8 @@ impl Binder<'_> {
             // The caller checks the domains of the whole value.
             let plain = ColumnType { typmod: field.ty.shown_typmod(), ..field.ty };
             let own_pos = positions.as_ref().map_or(pos, |positions| positions[at]);
-            let found = self.try_coerce(item, own_pos, plain, how)?;
+            let own_how = super::catalog_types::coercion_to_field(from, plain.ty, how);
+            let found = self.try_coerce(item, own_pos, plain, own_how)?;
             fields.push(found.ok_or_else(|| to.wrong_field(at, from, field.ty.ty).at(pos as usize))?);
         }
         let (row, explicit) = (Box::new(Expr::Row(fields, None)), how == Coercion::Explicit);

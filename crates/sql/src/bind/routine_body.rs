@@ -295,15 +295,8 @@ impl Binder<'_> {
         let no_rows = "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.";
         let actual = actual.ok_or_else(|| mismatch(no_rows.to_owned()))?;
         let mut coerce = |value: Expr, to: ColumnType| {
-            // The row type of a system table has `aclitem[]` where an older body reads `text[]`.
-            let is_older =
-                to.ty == datum::builtin::aclitem::LIST && value.ty() == super::catalog_types::TEXTS;
-            self.try_coerce(
-                value,
-                NO_POS,
-                to,
-                if is_older { Coercion::Explicit } else { Coercion::Assignment },
-            )
+            let how = super::catalog_types::coercion_to_field(value.ty(), to.ty, Coercion::Assignment);
+            self.try_coerce(value, NO_POS, to, how)
         };
         let mut values: Vec<Expr> =
             actual.iter().zip(0..).map(|((_, ty), at)| Expr::Param(at, *ty)).collect();
