@@ -30,7 +30,7 @@ SELECT makeaclitem(0, 'acl_owner'::regrole, 'select', true), makeaclitem(4000000
 SELECT makeaclitem(0, 'acl_owner'::regrole, 'read', true);
 SELECT grantor::regrole, grantee, privilege_type, is_grantable FROM aclexplode('{=wr*s/acl_owner}');
 SELECT count(*) FROM (SELECT DISTINCT relacl FROM pg_class, generate_series(1, 2) WHERE relname = 'ledger') d;
-SELECT item, count(DISTINCT item) FROM pg_class, unnest(relacl || relacl) item WHERE relname = 'ledger' GROUP BY 1 EXCEPT SELECT unnest(relacl[1:2]), 1 FROM pg_class WHERE relname = 'ledger';
+SELECT item, count(*) FROM pg_class, unnest(relacl || relacl) item WHERE relname = 'ledger' GROUP BY 1 EXCEPT SELECT unnest(relacl[1:2]), 2 FROM pg_class WHERE relname = 'ledger';
 DO $$ DECLARE item aclitem; BEGIN item := 'nobody=r/acl_owner'::text; EXCEPTION WHEN undefined_object THEN INSERT INTO ledger VALUES (1); END $$;
 SELECT count(*) FROM ledger;
 -- Columns.

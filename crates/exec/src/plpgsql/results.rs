@@ -192,7 +192,7 @@ impl Interpreter<'_, '_> {
         self.convert(value, ty).await
     }
 
-    /// A row of the result from values whose `types` have passed [`check_types`]. Applies the modifiers and domains of its columns.
+    /// A row of the result from values of checked `types`. Applies the modifiers and domains of its columns.
     async fn checked_row(
         &mut self,
         expected: &ResultColumns,
