@@ -1,10 +1,11 @@
 """Stored expressions keep the meaning of version 0.2.0 until their objects are rebuilt."""
 
 import re
+from collections.abc import Callable
 
 import pytest
 
-from harness import holdfast, psql
+from harness import Node, eventually, holdfast, psql
 
 LISTED = [
     "column rest of table public.person",
@@ -118,3 +119,25 @@ def test_old_views_with_conflicting_collations_still_answer(recorded):
     node = recorded("held_at_5/693366a")
     assert run(node, "SELECT * FROM explicit, implicit") == "t|t"
     assert run(node, "SELECT y < 'B' FROM two") == "t"
+
+
+@pytest.mark.long
+def test_corrections_of_0_6_wait_for_cluster_version_9(start: Callable[..., Node]) -> None:
+    """Nodes of 0.5.0 write the same tables until then."""
+    node = start(flags=["--hold-version", "8"])
+    node.sql("CREATE TABLE t (x real, name text, old text GENERATED ALWAYS AS (x::text) STORED)")
+    node.sql("CREATE INDEX by_text ON t ((x::text)); CREATE INDEX by_title ON t (substring(name FROM 'Mr|Mrs'))")
+    node.sql("INSERT INTO t VALUES (1.00390625, 'Mrs Dale')")
+    node.sql("ALTER TABLE t ADD added text GENERATED ALWAYS AS (x::text) STORED")
+    node.sql("REINDEX INDEX by_text")
+    assert node.sql("SELECT x::text, old, added FROM t") == [("1.0039062", "1.0039063", "1.0039063")]
+    columns = {"column added of table public.t", "column old of table public.t"}
+    assert set(legacy_objects(node)) == columns | {"index public.by_text"}
+    node.stop()
+    node.flags = []
+    node.start()
+    eventually(lambda: node.sql("SELECT pg_typeof(relacl)::text FROM pg_class LIMIT 1") == [("aclitem[]",)])
+    node.sql("REINDEX INDEX by_text")
+    node.sql("ALTER TABLE t ADD newer text GENERATED ALWAYS AS (x::text) STORED")
+    assert node.sql("SELECT old, newer FROM t") == [("1.0039063", "1.0039062")]
+    assert set(legacy_objects(node)) == columns

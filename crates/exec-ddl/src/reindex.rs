@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use base::version::Version;
 use catalog::{DescriptorId, IndexDescriptor, RelationKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -117,8 +118,9 @@ impl Ddl<'_> {
         self.require_no_pending_events(&old, "REINDEX")?;
         let is_primary = catalog::layout::is_primary_index(&old, index.id);
         let mut next = (*old).clone();
+        let is_before_version_9 = !self.node.version.is_active(Version::RELEASE_0_6);
         for rebuilt in next.indexes.iter_mut().filter(|it| is_primary || it.oid == oid) {
-            sql::renew_index(rebuilt, &old, &self.state.session.catalog)?;
+            sql::renew_index(rebuilt, &old, &self.state.session.catalog, is_before_version_9)?;
         }
         if old.is_partitioned() {
             // It has no entries, but new partitions copy it.

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use datum::Type;
 
 use crate::Expr;
-use crate::semantics::legacy;
+use crate::semantics::{corrections, legacy};
 
 /// The OIDs in `pg_proc` and `pg_type` of version 0.2.0 with all its extensions, as a paragraph each.
 const OIDS: &str = include_str!("released_oids.txt");
@@ -64,7 +64,16 @@ fn has_type(ty: Type) -> bool {
 
 /// Whether version 0.2.0 has all parts of an expression, and gets the same result.
 pub fn has_expression(expr: &Expr) -> bool {
-    !expr.any(&|part| !has_node(part) || !has_type(part.ty()) || legacy::has_changed(part))
+    has_parts(expr) && !expr.any(&legacy::has_changed)
+}
+
+/// Whether it has all parts of an expression, and gets the same result as version 0.5.0.
+pub fn has_expression_of_0_5(expr: &Expr) -> bool {
+    has_parts(expr) && !expr.any(&|part| legacy::has_changed(part) && !corrections::is_from_0_6(part))
+}
+
+fn has_parts(expr: &Expr) -> bool {
+    !expr.any(&|part| !has_node(part) || !has_type(part.ty()))
 }
 
 fn has_node(node: &Expr) -> bool {
@@ -153,7 +162,7 @@ mod tests {
         let tie = 1_952_591_681_843_381.0 + 0.25;
         for current in [cast, concat] {
             let old = legacy::of_node(current.clone());
-            assert!(!has_expression(&current));
+            assert!(!has_expression(&current) && has_expression_of_0_5(&current));
             for (expr, value, expected) in [
                 (&current, tie, "1.9525916818433812e+15"),
                 (&old, tie, "1.9525916818433813e+15"),
@@ -179,6 +188,7 @@ mod tests {
         let (current, row) = (call(substring, "a|ab"), [Datum::text("ab")]);
         let old = legacy::of_node(current.clone());
         assert!(has_expression(&old) && !has_expression(&current));
+        assert!(!has_expression_of_0_5(&current));
         for (expr, expected) in [(current, "ab"), (old, "a")] {
             let received = Expr::from_bytes(&expr.to_bytes()).expect("it decodes");
             assert_eq!(received.eval(&row, &crate::EvalContext::none()), Ok(Datum::text(expected)));

@@ -137,6 +137,24 @@ pub fn may_differ(function: &Function, args: &[Expr]) -> bool {
     correction(function.name).is_some_and(|correction| (correction.may_differ)(function.args, args))
 }
 
+/// Whether a call or a cast that [has changed](super::legacy::has_changed) still has its old result in version 0.5.0.
+pub(crate) fn is_from_0_6(node: &Expr) -> bool {
+    let (function, args) = match node {
+        Expr::Call { function, args, .. } => (function, &args[..]),
+        Expr::AnyAll { function, .. } => (function, &[][..]),
+        Expr::Cast { expr, to, .. } => {
+            return to.ty.innermost() == Type::Interval || has_corrected_output(expr.ty());
+        }
+        _ => return false,
+    };
+    match function.name {
+        "anytextcat" | "textanycat" | "poly_contain_pt" | "pt_contained_poly" => true,
+        "jsonb_path_exists_opr" | "jsonb_path_match_opr" => !path_may_contain(args, "like_regex"),
+        "to_char" => function.args[0] == ArgType::Exact(Type::Float8),
+        _ => false,
+    }
+}
+
 fn correction(name: &str) -> Option<&'static Correction> {
     CORRECTIONS.iter().find(|correction| correction.names.contains(&name))
 }

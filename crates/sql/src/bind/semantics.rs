@@ -19,13 +19,14 @@ pub fn renew_index(
     index: &mut IndexDescriptor,
     table: &TableDescriptor,
     catalog: &dyn CatalogView,
+    is_before_version_9: bool,
 ) -> Result<()> {
     index.method.collations.renew();
     if index.method.entries == IndexEntries::None && index.has_new_terms(table) {
         index.method.entries = IndexEntries::Inverted;
     }
     for text in index.texts_mut() {
-        if needs_mark(&bind_table_expr(text, table, catalog)?.without_legacy(), text) {
+        if needs_mark(&bind_table_expr(text, table, catalog)?.without_legacy(), text, is_before_version_9) {
             *text = Semantics::Current.mark(text);
         }
     }
@@ -33,8 +34,16 @@ pub fn renew_index(
 }
 
 /// Whether the meaning of a text may depend on its mark. The body of a routine can change.
-pub(super) fn needs_mark(expr: &Expr, text: &str) -> bool {
-    text.contains(" COLLATE ") || expr.calls_routine() || !released::has_expression(expr)
+///
+/// Nodes of version 0.5.0 lack the later corrections, and all nodes must compute the same entries. So these corrections
+/// are no reason for a mark before cluster version 9.
+pub(super) fn needs_mark(expr: &Expr, text: &str, is_before_version_9: bool) -> bool {
+    let is_old = if is_before_version_9 {
+        released::has_expression_of_0_5(expr)
+    } else {
+        released::has_expression(expr)
+    };
+    text.contains(" COLLATE ") || expr.calls_routine() || !is_old
 }
 
 impl Binder<'_> {

@@ -358,7 +358,11 @@ impl Binder<'_> {
                 object: &|_, _| None,
             },
         );
-        let text = if needs_mark(&bound, &text) { Semantics::Current.mark(&text) } else { text };
+        let text = if needs_mark(&bound, &text, self.is_before_version_9) {
+            Semantics::Current.mark(&text)
+        } else {
+            text
+        };
         BoundText { text, expr: bound }
     }
 
