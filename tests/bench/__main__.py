@@ -37,7 +37,7 @@ def parse() -> argparse.Namespace:
     add("--standby", action="store_true", help="instead of workloads: the cost and the lag of a standby cluster, and the pauses of its changes of role")
     add("--idle-ranges", type=positive, default=100, metavar="N", help="that the idle stream of --streams watches (100)")
     add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling or --streams 16)")
-    add("--seconds", type=positive, help="of one run (3; with --headline 5; with --page 30); with --queries of thirty runs (30)")
+    add("--seconds", type=positive, help="of one run (3; with --headline 5; with --page 15); with --queries of thirty runs (30)")
     add("--pairs", type=positive, help="runs of each side (5; with --headline 2)")
     add("--rows", type=positive, help="of the large tables; upsert and transfer use a tenth (1000000; with --schema-changes 10000000)")
     add("--nodes", type=int, choices=(1, 3), help="with 3, PostgreSQL has two synchronous standbys (1; with --headline both)")
@@ -53,8 +53,8 @@ def parse() -> argparse.Namespace:
     add("--connections", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     add = parser.add_argument_group("The tables of a release").add_argument
     add("--page", type=pathlib.Path, metavar="DIR", help="measures the parts that DIR does not have yet, and prints all")
-    add("--parts", type=some_of(page.PARTS), metavar="A,B", help=f"of {', '.join(page.PARTS)} (all)")
-    add("--pgvector", type=pathlib.Path, metavar="DIR", help="where the initdb of a PostgreSQL with pgvector is")
+    add("--parts", type=some_of(page.PARTS), metavar="A,B", help=f"of {', '.join(page.PARTS)}; or all ({', '.join(page.DEFAULT_PARTS)})")
+    add("--pgvector", type=pathlib.Path, metavar="DIR", help="where the initdb of a PostgreSQL with pgvector is (installed from conda-forge)")
     options = parser.parse_args()
     if options.sequences:
         defaults = vars(parser.parse_args([options.binary, "--sequences"]))

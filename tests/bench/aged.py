@@ -65,7 +65,7 @@ def settle(servers: list[Server]) -> None:
 
 def compare(title: list[str], sides: list[tuple[Server, repeat.Action]], options: argparse.Namespace) -> list[int]:
     """`sides` has Holdfast's table and its twin, and then PostgreSQL's. The first round is not counted. Returns the calls of each."""
-    rounds = [[repeat.cost(server, server.admin(), action, options.seconds / 30) for server, action in sides] for _ in range(options.pairs + 1)]
+    rounds = [[repeat.cost(server, server.admin(), action, options.seconds / 15) for server, action in sides] for _ in range(options.pairs + 1)]
     ours, our_twin, theirs, their_twin = ([sum(cost.of_nodes) for cost in side[1:]] for side in zip(*rounds))
     print_row([*title, ratio(theirs, ours), *(f"{figure(1000 * statistics.median(side))} ms" for side in (ours, theirs)),
                ratio(ours, our_twin), ratio(theirs, their_twin)])

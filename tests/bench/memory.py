@@ -20,7 +20,7 @@ def run(options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
         wide_row(Holdfast(stack, options.binary, 3, None, False), max(1, 64 * options.rows // 1_000_000))
     with contextlib.ExitStack() as stack:
-        idle_ranges(Holdfast(stack, options.binary, 3, None, False), max(10, options.rows // 200), options.seconds)
+        idle_ranges(Holdfast(stack, options.binary, 3, None, False), max(10, options.rows // 200), 2 * options.seconds)
 
 
 def wide_row(server: Holdfast, mebibytes: int) -> None:

@@ -1,7 +1,7 @@
 """`--page DIR`: the tables that a release should publish, from one binary.
 
 Each part starts its own servers, and its output becomes a file in DIR once its checks have passed. A later run measures only the
-parts that have no file. The output of each failed attempt stays in DIR too.
+parts that have no file. The output of each failed attempt stays in DIR too. A part draws its plot into `options.plot`.
 """
 
 import argparse
@@ -16,7 +16,7 @@ import subprocess
 import sys
 import time
 import traceback
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
 
 import capacity.__main__
@@ -25,17 +25,17 @@ import sizing.__main__
 from chaos.faults import FAULTS
 
 from . import (aged, backups, comparison, cpu, distances, large_statements, memory, queries, replica_reads, reports, schema_changes, sequences,
-               shop, tpcc)
+               shop, standby, tpcc)
 from .headline import TITLES
 from .measure import AFTER_LOAD, Side, alternate, prepare
 from .report import Report, figures, print_heading, print_row
-from .servers import MEMORY_BYTES, Failed, Holdfast, Postgres, Server
+from .servers import MEMORY_BYTES, Failed, Holdfast, Postgres
 from .vectors import __main__ as vectors
-from .workloads import WORKLOADS, Workload
+from .workloads import WORKLOADS
 
 CLIENTS = [1, 16]
 # The default of `--seconds`, from which most other lengths follow.
-SECONDS_MIN = 30
+SECONDS_MIN = 15
 SLOWEST_QUERIES = 5
 FAULT_TITLES = {"kill-leader": "`kill -9`", "pause-leader": "SIGSTOP for 5 s", "isolate": "cut off from the others for 6 s",
                 "stall": "its disk stalls for 5 s", "power-leader": "power loss"}
@@ -53,29 +53,25 @@ def unused(folder: pathlib.Path, pattern: str) -> pathlib.Path:
 
 def transactions(names: list[str], nodes: int, options: argparse.Namespace) -> None:
     """The workloads run one after the other on the same servers, with the method of `--headline`."""
-    def sides(chosen: Mapping[str, Server], workload: Workload, clients: int) -> list[Side]:
-        return [Side(label, server, workload, clients, spread=nodes == 1 or label != "one node") for label, server in chosen.items()]
-
     workloads = {name: WORKLOADS[name](options.rows, None) for name in names}
-    print_heading(["workload", "nodes", "clients", "at", "ratio", "Holdfast", "PostgreSQL", "CPU time of each"])
+    print_heading(["workload", "nodes", "clients", "ratio", "Holdfast", "PostgreSQL", "CPU time of each"])
     retried = 0
     with contextlib.ExitStack() as stack:
-        # Leases follow their clients, so each place of the clients has its own cluster.
-        clusters = {place: Holdfast(stack, options.binary, nodes, None, False, one_leader=False)
-                    for place in (["one node", "all nodes"] if nodes > 1 else ["one node"])}
-        servers = {**clusters, "PostgreSQL": Postgres(stack, options.postgres, nodes, None, max(options.clients))}
+        holdfast = Holdfast(stack, options.binary, nodes, None, False, one_leader=False)
+        servers = {"Holdfast": holdfast, "PostgreSQL": Postgres(stack, options.postgres, nodes, None, max(options.clients))}
         for server in servers.values():
             prepare(server, list(workloads.values()))
         for name, workload in workloads.items():
             if nodes > 1:
-                # A run that is not counted, in which the clusters arrange their ranges for this workload.
-                alternate(sides(clusters, workload, max(options.clients)), 1, options.seconds)
+                # A run that is not counted, in which the cluster arranges its ranges for this workload.
+                alternate([Side("Holdfast", holdfast, workload, max(options.clients), spread=True)], 1, 2 * options.seconds)
             for clients in options.clients:
-                *of_clusters, theirs = alternate(sides(servers, workload, clients), options.pairs if clients > 1 else 1, options.seconds).values()
-                for place, ours in zip(clusters, of_clusters):
-                    *rates, our_cpu, their_cpu, _ = figures(ours, theirs, bulk=False)
-                    print_row([TITLES[name], str(nodes), str(clients), place, *rates, f"{our_cpu}, {their_cpu}"])
-                    retried += sum(one.retried for one in ours)
+                sides = [Side(label, server, workload, clients, spread=True) for label, server in servers.items()]
+                pairs, seconds = (options.pairs, options.seconds) if clients > 1 else (1, -(-options.seconds // 2))
+                ours, theirs = alternate(sides, pairs, seconds).values()
+                *rates, our_cpu, their_cpu, _ = figures(ours, theirs, bulk=False)
+                print_row([TITLES[name], str(nodes), str(clients), *rates, f"{our_cpu}, {their_cpu}"])
+                retried += sum(one.retried for one in ours)
     print(f"\nHoldfast's clients retried {retried} transactions.")
 
 
@@ -109,15 +105,14 @@ def ordered_sequences(options: argparse.Namespace) -> None:
 
 
 def growing_cluster(workload: str, options: argparse.Namespace) -> None:
-    picture = options.page / f"capacity-{workload}.svg"
-    capacity.__main__.run(capacity.__main__.parse([options.binary, f"--workloads={workload}", "--nodes=3,9", f"--plot={picture}",
-                                                   f"--settle={5 * options.seconds}", f"--seconds={options.seconds}"]))
-    print(f"\n![The rate while the cluster grows from three nodes to nine]({picture.name})")
+    capacity.__main__.run(capacity.__main__.parse([options.binary, f"--workloads={workload}", "--nodes=3,9", f"--plot={options.plot}",
+                                                   f"--settle={10 * options.seconds}", f"--seconds={2 * options.seconds}"]))
+    print(f"\n![The rate while the cluster grows from three nodes to nine]({options.plot.name})")
 
 
 def large_node(options: argparse.Namespace) -> None:
-    sizing.__main__.main([options.binary, f"--gigabytes={options.rows / 200_000}", f"--seconds={options.seconds}",
-                          f"--idle-seconds={options.seconds / 2}"])
+    sizing.__main__.main([options.binary, f"--gigabytes={options.rows / 200_000}", f"--seconds={2 * options.seconds}",
+                          f"--idle-seconds={options.seconds}"])
 
 
 def large(nodes: int, options: argparse.Namespace) -> None:
@@ -130,10 +125,13 @@ def backup(options: argparse.Namespace) -> None:
 
 
 def vector_search(part: str, options: argparse.Namespace) -> None:
-    if not options.pgvector:
-        raise Failed("this part needs --pgvector")
     rows = max(1, options.rows // 10) if part == "exact" else options.rows
-    vectors.run(vectors.parse([options.binary, f"--postgres={options.pgvector}", f"--parts={part}", f"--rows={rows}"]))
+    own = vectors.parse([options.binary, f"--parts={part}", f"--rows={rows}"])
+    vectors.run(changed(own, postgres=options.pgvector, plot=options.plot))
+
+
+def standby_cluster(options: argparse.Namespace) -> None:
+    standby.run(changed(options, nodes=1))
 
 
 def print_gaps(report: list[str]) -> None:
@@ -164,6 +162,7 @@ PARTS: dict[str, Callable[[argparse.Namespace], None]] = {
     "long-run": tpcc.long_run,
     "aged": aged.run,
     "reports": reports.run,
+    "reports-large": partial(reports.run, rows_of_scale=1_000_000),
     "reads-at-all-nodes": replica_reads.run,
     "queries": partial(application_queries, 1),
     "queries-follower": partial(application_queries, 3),
@@ -171,6 +170,7 @@ PARTS: dict[str, Callable[[argparse.Namespace], None]] = {
     "large-1": partial(large, 1),
     "large-3": partial(large, 3),
     "backup": backup,
+    "standby": standby_cluster,
     **{f"vectors-{part}": partial(vector_search, part) for part in vectors.PARTS},
     "failures": failures,
     "schema-changes": partial(schema_changes.under_load, names=list(schema_changes.CHANGES)),
@@ -180,6 +180,10 @@ PARTS: dict[str, Callable[[argparse.Namespace], None]] = {
     "sizing": large_node,
     "memory": memory.run,
 }
+# The tables that a user would decide by. A bad figure is no reason to leave one out: of two similar tables, the worse one stays.
+DEFAULT_PARTS = ["select-tpcb-1", "transfer-1", "hot-1", "select-tpcb-3", "transfer-3", "hot-3", "reads-at-all-nodes", "reports-large", "aged",
+                 "vectors-recall", "vectors-exact", "standby", "queries", "queries-follower", "large-3", "schema-changes", "backup", "failures",
+                 "regions-zone", "regions-region", "long-run", "capacity-reads", "capacity-tpcc-colocated"]
 
 
 def conditions(options: argparse.Namespace) -> str:
@@ -207,7 +211,7 @@ def measure(name: str, options: argparse.Namespace) -> None:
     begun, before = time.monotonic(), cpu.seconds_of_others()
     try:
         with open(unfinished, "w") as file, contextlib.redirect_stdout(file), contextlib.redirect_stderr(details):
-            PARTS[name](options)
+            PARTS[name](changed(options, plot=picture))
             took = time.monotonic() - begun
             print(f"\nThis part took {took:.0f} s. Other programs and the kernel used {max(0, cpu.seconds_of_others() - before) / took:.2f} cores.")
         # Each node starts from the path, so a build during the part would mix two binaries.
@@ -231,7 +235,7 @@ def run(options: argparse.Namespace) -> None:
         recorded.write_text(conditions(options))
     print(recorded.read_text())
     failed = []
-    for name in options.parts or PARTS:
+    for name in options.parts or DEFAULT_PARTS:
         check_conditions(options)
         print(f"## {name}", flush=True)
         result = options.page / f"{name}.md"

@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 import psycopg
 
-from . import cpu, pgbench, repeat, tables
+from . import cpu, pgbench, plots, repeat, tables
 from .measure import AFTER_LOAD
-from .report import figure, print_heading, print_row, ratio
+from .report import figure, median_ratio, print_heading, print_row, ratio
 from .servers import Failed, Holdfast, Postgres, Server
 from .tables import Table, expect
 
@@ -56,10 +56,10 @@ def check_reads(servers: list[Server], statements: list[str], key: int) -> None:
 
 
 def measure(server: Server, text: str, options: argparse.Namespace) -> Run:
-    """Leases come and go with the load, so each run directly follows one of the same length that is not counted."""
+    """Leases come and go with the load, so each run directly follows one of half its length that is not counted."""
     gateways, clients, total = server.gateways(), max(options.clients), "SELECT sum(balance) FROM posts"
     [(was,)] = server.sql(total)
-    warm_up = pgbench.spread(gateways, text, clients, options.seconds if isinstance(server, Holdfast) else 1)
+    warm_up = pgbench.spread(gateways, text, clients, -(-options.seconds // 2) if isinstance(server, Holdfast) else 1)
     before = cpu.of_each(server.pids)
     result = pgbench.spread(gateways, text, clients, options.seconds)
     used = [(now - then) / result.transactions for then, now in zip(before, cpu.of_each(server.pids))]
@@ -73,6 +73,7 @@ def measure(server: Server, text: str, options: argparse.Namespace) -> Run:
 def leases(authors: Table, posts: Table, options: argparse.Namespace) -> None:
     print_heading([f"{max(options.clients)} clients, {WRITE_PERCENT} % writes", "server", "ratio", "rate", "CPU time of all nodes", "of the busiest",
                    "capacity"])
+    plotted: dict[str, list[float]] = {"leases on": [], "leases off": []}
     with contextlib.ExitStack() as stack:
         ours = Holdfast(stack, options.binary, 3, None, False, one_leader=False)
         postgres = Postgres(stack, options.postgres, 3, None, max(options.clients))
@@ -92,6 +93,10 @@ def leases(authors: Table, posts: Table, options: argparse.Namespace) -> None:
                 rates, of_all, busiest = map(list, zip(*of_side))
                 print_row([name, side, ratio(rates, their_rates), f"{figure(statistics.median(rates))}/s",
                            *(f"{figure(1e6 * statistics.median(used))} µs" for used in (of_all, busiest)), ratio(primary, busiest)])
+                if side in plotted:
+                    plotted[side] += [median_ratio(rates, their_rates), median_ratio(primary, busiest)]
+    rows = [f"{name}: {column}" for name in READS for column in ("rate", "capacity")]
+    plots.save(options.plot, plots.ratios("Reads at all of three nodes", rows, plotted), "The rate and the capacity of three nodes, as ratios to PostgreSQL")
 
 
 def scans(authors: Table, posts: Table, options: argparse.Namespace) -> None:
@@ -107,7 +112,7 @@ def scans(authors: Table, posts: Table, options: argparse.Namespace) -> None:
         leader = next(number for number, node in enumerate(server.nodes) if node is server.preferred)
         for side, is_on in (("follower scans on", "true"), ("follower scans off", "false")):
             server.sql(f"SET CLUSTER SETTING kv.follower_scans.enabled = {is_on}")
-            _, *runs = (repeat.cost(server, server.client(), report, options.seconds / 10).of_nodes for _ in range(options.pairs + 1))
+            _, *runs = (repeat.cost(server, server.client(), report, options.seconds / 5).of_nodes for _ in range(options.pairs + 1))
             print_row([side, f"{figure(1000 * statistics.median(map(sum, runs)))} ms",
                        f"{100 * statistics.median(used[leader] / sum(used) for used in runs):.1f} %"])
 
@@ -116,5 +121,5 @@ def run(options: argparse.Namespace) -> None:
     authors = Table("authors", max(1, options.rows // 50), width=40, random_filler=True)
     posts = Table("posts", POSTS_OF_AUTHOR * authors.rows, width=100, branches=authors.rows, random_filler=True)
     leases(authors, posts, options)
-    print("\nThe capacity is the CPU time of PostgreSQL's primary, divided by that of the busiest node.\n")
+    print("The capacity is the CPU time of PostgreSQL's primary, divided by that of the busiest node.\n")
     scans(authors, posts, options)

@@ -15,12 +15,16 @@ def figure(value: float) -> str:
     return f"{value:,.0f}" if value >= 99.95 else f"{value:#.3g}"
 
 
+def median_ratio(above: list[float], below: list[float]) -> float:
+    return statistics.median(a / b for a, b in zip(above, below))
+
+
 def ratio(above: list[float], below: list[float]) -> str:
     """The median of the ratios of the pairs, with the lowest and the highest."""
     ratios = [a / b for a, b in zip(above, below)]
     if len(ratios) == 1:
         return f"{ratios[0]:.2f}"
-    return f"{statistics.median(ratios):.2f} ({min(ratios):.2f}–{max(ratios):.2f})"
+    return f"{median_ratio(above, below):.2f} ({min(ratios):.2f}–{max(ratios):.2f})"
 
 
 def figures(a: list[Run], b: list[Run], bulk: bool) -> list[str]:

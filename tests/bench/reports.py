@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 import psycopg
 
-from . import cpu, pgbench, repeat, tables
+from . import cpu, pgbench, plots, repeat, tables
 from .measure import AFTER_LOAD, AFTER_RUN
 from .report import figure, print_heading, print_row, ratio
 from .servers import Holdfast, Postgres, Server, temporary
@@ -113,8 +113,8 @@ def beside_writer(server: Server, texts: list[str], keys: list[int], count: int)
     return runs, rate
 
 
-def print_times(title: str, queries: list[Query], sides: dict[str, list[Pass]]) -> None:
-    """The best run of each query. Holdfast is the first side, and PostgreSQL the second."""
+def print_times(title: str, queries: list[Query], sides: dict[str, list[Pass]]) -> list[float]:
+    """The best run of each query. Holdfast is the first side, and PostgreSQL the second. Returns the ratio of each query."""
     def row(name: str, seconds: list[float]) -> None:
         print_row([name, f"{seconds[1] / seconds[0]:.2f}", *(f"{figure(1000 * one)} ms" for one in seconds)])
 
@@ -125,6 +125,7 @@ def print_times(title: str, queries: list[Query], sides: dict[str, list[Pass]]) 
     row("geometric mean", [statistics.geometric_mean(side) for side in best])
     row("CPU time of all queries", [max(cpu.TICK, min(run.cpu_seconds for run in runs)) for runs in sides.values()])
     print()
+    return [theirs / ours for ours, theirs, *_ in zip(*best)]
 
 
 def tpch(servers: dict[str, Server], duck: Any, options: argparse.Namespace) -> list[Query]:
@@ -140,10 +141,14 @@ def tpch(servers: dict[str, Server], duck: Any, options: argparse.Namespace) -> 
         for run in alone[name] + written[name][0]:
             for query, rows in zip(queries, run.answers):
                 query.check(rows)
-    print_times("first run", queries, {name: runs[:1] for name, runs in alone.items()})
-    print_times("later runs", queries, {name: runs[1:] for name, runs in alone.items()})
-    print_times("beside a writer", queries, {name: runs[1:] for name, (runs, _) in written.items()})
-    print("The writer's transactions a second:", ", ".join(f"{figure(rate)} in {name}" for name, (_, rate) in written.items()), end=".\n\n")
+    cases = {"first run": {name: runs[:1] for name, runs in alone.items()},
+             "later runs": {name: runs[1:] for name, runs in alone.items()},
+             "beside a writer": {name: runs[1:] for name, (runs, _) in written.items()}}
+    ratios = {title: print_times(title, queries, sides) for title, sides in cases.items()}
+    print("The writer's transactions a second:", ", ".join(f"{figure(rate)} in {name}" for name, (_, rate) in written.items()), end=".\n")
+    labels = [*(query.name for query in queries), "geometric mean"]
+    series = {title: [*values, statistics.geometric_mean(values)] for title, values in ratios.items()}
+    plots.save(options.plot, plots.ratios("TPC-H on one node", labels, series), "The ratio of each query of TPC-H to PostgreSQL")
     return queries
 
 
@@ -179,9 +184,10 @@ def tpcb(name: str, server: Server, queries: list[Query], options: argparse.Name
         print_row([name, case, f"{figure(statistics.median(rate))}/s", ratio(rate, rates[0]), f"{figure(statistics.median(p99))} ms", ratio(p99, p99s[0])])
 
 
-def run(options: argparse.Namespace) -> None:
+def run(options: argparse.Namespace, rows_of_scale: int = 10_000_000) -> None:
+    """So many `--rows` give TPC-H the scale 1."""
     # Some smaller scales, and some between these, give `partsupp` duplicate keys.
-    scale = max(0.01, round(options.rows / 10_000_000, 2))
+    scale = max(0.01, round(options.rows / rows_of_scale, 2))
     with contextlib.ExitStack() as stack:
         duck = generate(stack, scale)
         servers = {"Holdfast": Holdfast(stack, options.binary, 1, None, False, one_leader=False),

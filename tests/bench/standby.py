@@ -4,6 +4,7 @@ import argparse
 import contextlib
 import statistics
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from backup import minio
@@ -48,15 +49,19 @@ def pauses(sites: Sites, switchovers: int) -> None:
 
 def run(options: argparse.Namespace) -> None:
     workload = WORKLOADS["tpcb"](options.rows, None)
+    acknowledged: Counter[Holdfast] = Counter()
 
     def load(server: Holdfast, clients: int) -> float:
-        return pgbench.run(server.client(), workload.script, clients, f"--time={options.seconds}").per_second
+        result = pgbench.run(server.client(), workload.script, clients, f"--time={options.seconds}")
+        acknowledged[server] += result.transactions
+        return result.per_second
 
     print("| case | result | |\n|---|---|---|")
     with contextlib.ExitStack() as stack:
         store = stack.enter_context(minio.bucket())
         east, west = (Holdfast(stack, options.binary, options.nodes, None, False) for _ in range(2))
         measure.prepare(east, [workload])
+        before = workload.read_totals(east)
         sites = Sites(east.nodes, west.nodes, store)
         sites.schedule()
         # Before the standby follows, because it shares the machine.
@@ -78,4 +83,7 @@ def run(options: argparse.Namespace) -> None:
             lags.sort()
             print(f"| lag at p99, TPC-B with {clients} clients | {lags[len(lags) * 99 // 100]:.1f} s | median {statistics.median(lags):.1f} s, "
                   f"at {running.result():.0f} transactions a second |", flush=True)
+        sites.await_present()
+        workload.check(west, before, acknowledged[east])
         pauses(sites, options.pairs)
+    print("\nThe standby had each acknowledged transaction of TPC-B, and its sums agreed.")

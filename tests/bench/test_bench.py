@@ -6,10 +6,11 @@ import pathlib
 import subprocess
 import sys
 from collections import Counter
+from xml.etree import ElementTree
 
 import pytest
 
-from . import cpu, large_statements, measure, page, pgbench, report, shop, tpcc
+from . import cpu, large_statements, measure, page, pgbench, plots, report, shop, tpcc
 from .measure import Run, Side, alternate
 from .servers import Failed, Server
 from .workloads import WORKLOADS
@@ -39,8 +40,10 @@ def test_the_headline():
 @pytest.mark.long
 def test_the_page_keeps_finished_parts_and_mixes_no_conditions(tmp_path):
     parts = f"--page {tmp_path} --clients 2 --parts"
-    with pytest.raises(AssertionError, match="needs --pgvector"):
-        bench(f"{parts} vectors-exact,hot-1")
+    # It is no program.
+    (tmp_path / "initdb").touch()
+    with pytest.raises(AssertionError, match="FAILED: vectors-exact"):
+        bench(f"{parts} vectors-exact,hot-1 --pgvector {tmp_path}")
     [finished] = tmp_path.glob("*.md")
     written = finished.stat().st_mtime_ns
     hot, _, *steps = bench(f"{parts} hot-1,large-1")
@@ -60,6 +63,35 @@ def fake_page(tmp_path):
                               rows=1000, clients=[1], pairs=1, seconds=1)
 
 
+def use_parts(monkeypatch, parts):
+    monkeypatch.setattr(page, "PARTS", parts)
+    monkeypatch.setattr(page, "DEFAULT_PARTS", list(parts))
+
+
+def test_the_manual_lists_the_default_parts_and_then_the_others():
+    manual = (pathlib.Path(__file__).parents[2] / "docs/contributing/benchmarks.md").read_text()
+    section = manual.partition("## The tables of a release")[2].partition("###")[0]
+    default, others = ([name.strip(" `") for line in table.splitlines() if line.startswith("| `") for name in line.split("|")[1].split(",")]
+                       for table in section.split("| `--parts` |")[1:])
+    assert default == page.DEFAULT_PARTS and sorted(default + others) == sorted(page.PARTS)
+
+
+def dots(svg):
+    return [(float(dot.get("cx")), float(dot.get("cy"))) for dot in ElementTree.fromstring(svg).findall(".//{*}circle")]
+
+
+def test_a_plot_puts_half_and_twice_equally_far_from_one():
+    half, one, twice = (x for x, _ in dots(plots.ratios("a < b", ["Q1", "Q2", "Q3"], {"first run": [0.5, 1, 2]})))
+    assert half < one < twice < plots.RIGHT and one - half == pytest.approx(twice - one, abs=0.2)
+
+
+@pytest.mark.parametrize("points", [[(1, 1)], [(0.004, 0.1), (70, 0.999)], [(2, 0.95), (2, 1)]])
+def test_a_plot_has_room_for_all_points_of_a_curve(points):
+    drawn = dots(plots.curves("recall", "ms", {"Holdfast": points}))
+    assert len(drawn) == len(points)
+    assert all(0 < x < plots.RIGHT and plots.TOP <= y <= plots.TOP + plots.CURVES_HEIGHT for x, y in drawn)
+
+
 @pytest.mark.parametrize("error", [KeyError, SystemExit])
 def test_each_failed_attempt_of_a_fake_part_stays_and_the_others_go_on(fake_page, monkeypatch, error):
     rates = iter([10, 20])
@@ -67,10 +99,10 @@ def test_each_failed_attempt_of_a_fake_part_stays_and_the_others_go_on(fake_page
     def bad(options):
         rate = next(rates)
         print(f"rate {rate}")
-        (options.page / "bad.svg").write_text(f"plot {rate}")
+        options.plot.write_text(f"plot {rate}")
         raise error("unexpected")
 
-    monkeypatch.setattr(page, "PARTS", {"bad": bad, "good": lambda _: print("a table")})
+    use_parts(monkeypatch, {"bad": bad, "good": lambda _: print("a table")})
     for _ in range(2):
         with pytest.raises(Failed, match=r"^bad\. The same command"):
             page.run(fake_page)
@@ -86,7 +118,7 @@ def test_a_fake_part_that_replaces_the_binary_ends_the_page(fake_page, monkeypat
     def build(options):
         pathlib.Path(options.binary).write_text("#!/bin/sh\necho 1.0 # The same version.\n")
 
-    monkeypatch.setattr(page, "PARTS", {"before": print, "during": build, "after": print})
+    use_parts(monkeypatch, {"before": print, "during": build, "after": print})
     with pytest.raises(Failed, match="another binary"):
         page.run(fake_page)
     assert {path.name for path in fake_page.page.iterdir()} == {"conditions.txt", "before.md", "during.failed-1.txt"}
@@ -96,7 +128,7 @@ def test_a_failed_fake_part_keeps_all_output_of_tpcc(fake_page, monkeypatch):
     outputs = [(0, "a good run"), (1, "a long run\n" * 1000)]
     answers = iter(outputs)
     monkeypatch.setattr(tpcc, "holdfast", lambda *_, **__: next(answers))
-    monkeypatch.setattr(page, "PARTS", {"tpcc": lambda options: [tpcc.workload(Database(""), options, "run") for _ in outputs]})
+    use_parts(monkeypatch, {"tpcc": lambda options: [tpcc.workload(Database(""), options, "run") for _ in outputs]})
     with pytest.raises(Failed):
         page.run(fake_page)
     assert all(printed in (fake_page.page / "tpcc.failed-1.txt").read_text() for _, printed in outputs)
@@ -118,7 +150,7 @@ def test_each_fake_chaos_run_keeps_its_report(fake_page, monkeypatch):
 @pytest.mark.long
 def test_tpcc_runs_on_both_servers(tmp_path):
     ours, theirs = bench(f"--page {tmp_path} --parts tpcc-1 --seconds 3")
-    assert (ours[0], theirs[0]) == ("Holdfast", "PostgreSQL") and float(ours[3]) > 0
+    assert (ours[0], theirs[0]) == ("Holdfast", "PostgreSQL") and float(ours[2]) > 0
     assert "All consistency conditions hold" in (tmp_path / "tpcc-1.md").read_text()
 
 
@@ -199,8 +231,9 @@ def test_sequences():
 
 
 @pytest.mark.long
-def test_a_standby():
-    assert [row[0] for row in bench("--standby --clients 2")] == [
+@pytest.mark.parametrize("arguments", ["--standby", "--page {} --parts standby"])
+def test_a_standby(arguments, tmp_path):
+    assert [row[0] for row in bench(f"{arguments.format(tmp_path)} --clients 2")] == [
         "TPC-B with the schedule, beside itself without", "lag at p99, TPC-B with 2 clients", "pause of a switchover",
         "pause of a failover that begins at once"]
 
@@ -210,7 +243,8 @@ def test_vectors_of_a_file(tmp_path):
     import numpy
 
     numpy.save(tmp_path / "own.npy", numpy.random.default_rng(0).normal(size=(1000, 8)))
-    rows = bench(f"--parts recall,growth --data {tmp_path}/own.npy --distance l2", "bench.vectors")
+    rows = bench(f"--parts recall,growth --data {tmp_path}/own.npy --distance l2 --plot {tmp_path}/plot.svg", "bench.vectors")
+    assert len(dots((tmp_path / "plot.svg").read_text())) == 10
     exact = [row for row in rows if "Holdfast, exact" in row]
     assert len(exact) == 4 and all(row[2:4] == ["10.0", "1.000"] for row in exact if row[0] in ("none", "10 % of the rows"))
     assert rows[-1][0].startswith("all rows, after")

@@ -1,4 +1,4 @@
-"""TPC-C by `holdfast workload`: beside PostgreSQL, beside VACUUM, and in one long run. Both servers run it as SERIALIZABLE."""
+"""TPC-C by `holdfast workload`: beside PostgreSQL, then in one long run, and beside VACUUM. Both servers run it as SERIALIZABLE."""
 
 import argparse
 import contextlib
@@ -14,7 +14,7 @@ from typing import NamedTuple
 from harness import holdfast, plot
 from harness.workload import PROGRESS
 
-from . import cpu, repeat
+from . import cpu, plots, repeat
 from .measure import AFTER_LOAD, AFTER_RUN
 from .report import figure, print_heading, print_row, ratio
 from .servers import Failed, Holdfast, Postgres, Server
@@ -25,42 +25,40 @@ WAREHOUSES = 6
 FULL_SIZE_ROWS = 1_000_000
 # The long run has this many points in its plot. Each takes twice `--seconds`.
 INTERVALS = 30
+# Garbage collection keeps the versions of about ten minutes anyway.
+GC_TTL = "10min"
 COLUMNS = ["transactions", "new orders a minute", "p50", "p99", "longest", "retries of 100", "errors"]
 
 # The lines that a run prints, by their first word: the end of an interval, a kind of transaction, or "total".
 Output = dict[str, dict[str, float]]
 
 
-class AtOneNode(Holdfast):
-    """All clients use the node that leads most ranges."""
-
-    def gateways(self) -> list[str]:
-        return [self.client()]
-
-
 def beside_postgres(nodes: int, options: argparse.Namespace) -> None:
+    with contextlib.ExitStack() as stack:
+        server = Holdfast(stack, options.binary, nodes, None, False, one_leader=False)
+        compare(server, options)
+        check(server, options)
+
+
+def compare(ours: Holdfast, options: argparse.Namespace) -> None:
+    """Loads it, and measures it beside a PostgreSQL with as many nodes. That one is checked and stopped at the end."""
+    nodes = len(ours.nodes)
     with contextlib.ExitStack() as stack:
         # With the default, the row locks of a stock-level become one on the whole table, which causes false conflicts.
         postgres = Postgres(stack, options.postgres, nodes, None, WAREHOUSES, max_pred_locks_per_transaction="1024")
         postgres.sql("GRANT CREATE ON DATABASE postgres TO app")
-        # Leases follow their clients, so each place of the clients has its own cluster.
-        places = {"one node": AtOneNode, "all nodes": Holdfast} if nodes > 1 else {"one node": Holdfast}
-        servers: dict[str, Server] = {place: kind(stack, options.binary, nodes, None, False, one_leader=False) for place, kind in places.items()}
-        servers["primary"] = postgres
-        for server in servers.values():
+        servers = [ours, postgres]
+        for server in servers:
             load(server, options)
-        for server in servers.values():
+        for server in servers:
             warm_up(server, options)
-        runs: dict[str, list[Output]] = {place: [] for place in servers}
-        for _ in range(options.pairs):
-            for place, server in servers.items():
-                runs[place].append(run(server, options, options.seconds, options.seconds))
-        *of_clusters, theirs = ([output["total"]["per_s"] for output in side] for side in runs.values())
-        print_heading(["server", "nodes", "clients at", "ratio", *COLUMNS])
-        for place, ours in zip(places, of_clusters):
-            print_row(["Holdfast", str(nodes), place, ratio(ours, theirs), *cells(runs[place])])
-        print_row(["PostgreSQL", str(nodes), "primary", "", *cells(runs["primary"])])
-        check(list(servers.values()), options)
+        pairs = [[run(server, options, options.seconds, options.seconds) for server in servers] for _ in range(options.pairs)]
+        our_runs, their_runs = map(list, zip(*pairs))
+        rates = ([output["total"]["per_s"] for output in side] for side in (our_runs, their_runs))
+        print_heading(["server", "nodes", "ratio", *COLUMNS])
+        print_row(["Holdfast", str(nodes), ratio(*rates), *cells(our_runs)])
+        print_row(["PostgreSQL", str(nodes), "", *cells(their_runs)])
+        workload(postgres, options, "check")
 
 
 def beside_vacuum(options: argparse.Namespace) -> None:
@@ -90,17 +88,17 @@ def beside_vacuum(options: argparse.Namespace) -> None:
             costs = (cell for used in (whole, own) for cell in (f"{figure(1000 * statistics.median(used[side]))} ms", ratio(used[side], used[0])))
             print_row([title, *costs, *cells([output for output, _, _ in runs])])
         print(f"\n{len(vacuums)} VACUUMs took {figure(1000 * statistics.median(vacuums))} ms in the median.")
-        check([server], options)
+        check(server, options)
 
 
 def long_run(options: argparse.Namespace) -> None:
-    """Old versions expire after a third of the run, so the rest of it shows what their collection costs."""
+    """The cluster of the short runs goes on alone. The last third of the run shows what the collection of old versions costs."""
     interval = 2 * options.seconds
     seconds = INTERVALS * interval
     with contextlib.ExitStack() as stack:
-        server = Holdfast(stack, options.binary, 3, None, False, "--gc-ttl", f"{seconds // 3}s", one_leader=False)
-        load(server, options)
-        warm_up(server, options)
+        server = Holdfast(stack, options.binary, 3, None, False, "--gc-ttl", GC_TTL, one_leader=False)
+        compare(server, options)
+        print()
         with usage_every(server, interval) as usage:
             output = run(server, options, seconds, interval)
         print_heading(["minutes", *COLUMNS])
@@ -108,7 +106,7 @@ def long_run(options: argparse.Namespace) -> None:
         print()
         lines = [line for label, line in output.items() if PROGRESS.match(f"{label} ")]
         print_intervals(lines, usage, interval, options)
-        check([server], options)
+        check(server, options)
 
 
 class Usage(NamedTuple):
@@ -144,8 +142,7 @@ def print_intervals(lines: list[dict[str, float]], usage: list[Usage], seconds: 
     for minute, values in rows.items():
         print_row([f"{minute:.3g}", *map(figure, values)])
     panels = {title: {title: [(minute, values[column]) for minute, values in rows.items()]} for column, title in enumerate(titles)}
-    (options.page / "long-run.svg").write_text(plot.draw(panels), encoding="utf-8")
-    print("\n![The rate, the p99, the CPU time and the disk use of TPC-C over time](long-run.svg)")
+    plots.save(options.plot, plot.draw(panels), "The rate, the p99, the CPU time and the disk use of TPC-C over time")
 
 
 def load(server: Server, options: argparse.Namespace) -> None:
@@ -155,7 +152,7 @@ def load(server: Server, options: argparse.Namespace) -> None:
 
 def warm_up(server: Server, options: argparse.Namespace) -> None:
     """A short run warms the caches. A cluster needs a longer one, in which it arranges its ranges."""
-    seconds = options.seconds if isinstance(server, Holdfast) and len(server.nodes) > 1 else max(1, options.seconds // 3)
+    seconds = 2 * options.seconds if isinstance(server, Holdfast) and len(server.nodes) > 1 else max(1, 2 * options.seconds // 3)
     workload(server, options, "run", f"--clients={WAREHOUSES}", f"--duration={seconds}s")
     cpu.becomes_quiet(server.pids, AFTER_LOAD)
 
@@ -172,9 +169,8 @@ def run(server: Server, options: argparse.Namespace, seconds: int, interval: int
     return output
 
 
-def check(servers: list[Server], options: argparse.Namespace) -> None:
-    for server in servers:
-        workload(server, options, "check")
+def check(server: Server, options: argparse.Namespace) -> None:
+    workload(server, options, "check")
     print(f"\n{WAREHOUSES} warehouses with `--scale-down {scale_down(options)}`, and as many clients. All consistency conditions hold.")
 
 

@@ -30,6 +30,7 @@ def parse(arguments: list[str] | None = None) -> argparse.Namespace:
     add("--nodes", type=int, choices=(1, 3), default=1, help="with 3, PostgreSQL has two synchronous standbys; exact has one (%(default)s)")
     add("--pairs", type=positive, help="runs of each side (3; exact: 9)")
     add("--seconds", type=positive, default=1, help="of one run of searches with an index (%(default)s)")
+    add("--plot", type=pathlib.Path, metavar="FILE", help="write the recall and the CPU time of searches there as SVG (recall or million)")
     return parser.parse_args(arguments)
 
 

@@ -2,11 +2,13 @@
 
 import argparse
 import contextlib
+import statistics
 from collections.abc import Callable
 from functools import partial
 
 import numpy
 
+from .. import plots
 from ..report import figure, print_heading, print_row, ratio
 from . import searches
 from .data import Data, Truth, chunks
@@ -17,6 +19,7 @@ from .sides import Side, start
 FILTERS = {"10 % of the rows": ("tenant", 0, 9), "1 % of the rows": ("tenant", 3, 3), "1 %, of one topic": ("topic", 37, 37)}
 EXACT: dict[str, object] = {"vector_search": "exact"}
 ITERATIVE: dict[str, object] = {"hnsw.iterative_scan": "strict_order"}
+EF_SEARCHES = [10, 20, 40, 80, 160]
 INSERTED_ROWS = 6000
 BATCH_ROWS = 100
 
@@ -56,6 +59,16 @@ def search(sides: tuple[Side, Side], queries: numpy.ndarray, ids: numpy.ndarray,
           f"{ratio(results[1].cpu_seconds, results[0].cpu_seconds)}. `holdfast_index_recall` gives {ours.measured_recall()}.")
 
 
+def draw_curves(sides: tuple[Side, Side], truth: Truth, options: argparse.Namespace) -> None:
+    """What a higher recall costs without a filter."""
+    ways = [Way(side.name, side, truth, settings={"hnsw.ef_search": value}) for value in EF_SEARCHES for side in sides]
+    series: dict[str, list[tuple[float, float]]] = {side.name: [] for side in sides}
+    for result in searches.measure(ways, options, float("inf")):
+        series[result.way.name].append((1e3 * statistics.median(result.cpu_seconds), result.recall))
+    title = f"Recall with hnsw.ef_search = {', '.join(map(str, EF_SEARCHES))}"
+    plots.save(options.plot, plots.curves(title, "CPU time of a search in ms", series), "The recall and the CPU time of a search without a filter")
+
+
 def insert(sides: tuple[Side, Side], ids: numpy.ndarray) -> None:
     """One client commits each statement."""
     data, (single, batched) = sides[0].data, numpy.split(ids, [len(ids) // 6])
@@ -92,6 +105,8 @@ def run(data: Data, options: argparse.Namespace) -> None:
         build(sides, len(ids))
         print()
         search(sides, queries, ids, options)
+        if options.plot:
+            draw_curves(sides, Truth(data, queries, ids), options)
         print()
         insert(sides, inserted)
     print(f"\nA ratio above 1 means that Holdfast is better. Searches: medians of {options.pairs} runs of {options.seconds} s. All else ran once.")
