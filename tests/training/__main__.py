@@ -24,6 +24,10 @@ CLUSTERS = {"one node": (1, False), "three nodes": (3, False), "three nodes with
 # With fewer rows, the transfers conflict all the time.
 ROWS_MIN = 1000
 STOP_SECONDS = 300
+# These count work that begins only above some size or time. True marks what needs followers.
+COUNTERS = {"holdfast_storage_stripes_filled_total": False, "holdfast_sweep_moved_entries_total": False,
+            "holdfast_txn_large_values_read_total": False, 'holdfast_range_leased_reads_total{result="served"}': True,
+            "holdfast_range_replica_lease_announcements_total": True, 'holdfast_range_marked_reads_total{result="served"}': True}
 ERRORS = (Broken, Failed, psycopg.Error, OSError, subprocess.SubprocessError)
 
 
@@ -32,7 +36,7 @@ def parse() -> argparse.Namespace:
     add = parser.add_argument
     add("binary", type=program)
     add("--profiles", type=pathlib.Path, metavar="DIR", help="where each node must write its node-PID.profraw; omit it for an ordinary binary")
-    add("--seconds", type=positive, default=180, help="of all timed runs together, but each takes at least one (%(default)s)")
+    add("--seconds", type=positive, default=210, help="of all timed runs together, but each takes at least one (%(default)s)")
     add("--rows", type=positive, default=20_000, help="of the large tables (%(default)s)")
     options = parser.parse_args()
     if options.rows < ROWS_MIN:
@@ -71,6 +75,9 @@ def train(name: str, count: int, tls: bool, unit: float, options: argparse.Names
         for title, work in load.steps(server, options, unit, tls):
             with step(f"{name}: {title}"):
                 work()
+        if not tls:
+            with step(f"{name}: counters"):
+                print_counters(server.nodes)
         with step(f"{name}: stop"):
             for node in server.nodes:
                 stop(node, options.profiles)
@@ -85,6 +92,14 @@ def step(title: str) -> Iterator[None]:
     except ERRORS as error:
         raise Failed(f"{title}: {error}") from error
     print(f"{time.monotonic() - begun:5.1f} s  {title}", flush=True)
+
+
+def print_counters(nodes: list[Node]) -> None:
+    metrics = [node.metrics() for node in nodes]
+    for counter, needs_followers in COUNTERS.items():
+        if len(nodes) > 1 or not needs_followers:
+            count = sum(of_node[counter] for of_node in metrics)
+            print(f"{'':9}{counter}: {count:,.0f}{'' if count else ': NOT TRAINED'}")
 
 
 def write_profiles_to(folder: pathlib.Path) -> None:

@@ -1,7 +1,7 @@
-"""The load, made of the benchmarks' workloads.
+"""The load: the benchmarks' workloads, and mixes and bulk work that no benchmark measures.
 
 The compiler takes code for hot if it ran often, and a scan runs its loop once for each row. So the tables are small, and
-small transactions get most of the time.
+small transactions get most of the time. Bulk work runs a fixed number of times, however long the training is.
 """
 
 import argparse
@@ -20,6 +20,8 @@ from bench import large_statements, pgbench, queries, shop, tables, tpcc
 from bench.servers import Server
 from bench.tables import Table
 from bench.workloads import WORKLOADS, Select, Workload
+
+from . import bulk, mixes
 
 # The options of a session at each level. Without `compatibility`, all levels run as SERIALIZABLE.
 LEVELS = {"serializable": None, "read committed": "-c compatibility=postgresql-18",
@@ -48,6 +50,9 @@ RUNS = [
     # At this level, TPC-B and the hot row would use up pgbench's retries.
     Run("transfer", level="repeatable read", clients=6),
     Run("transfer-one-range"), Run("upsert"), Run("hot"), Run("hot-block"), Run("hot-locks"),
+    # Followers get their replica leases in the first of these runs.
+    Run("read-mostly", 4), Run("read-mostly", protocol="extended", level="read committed"),
+    Run("large-values"),
 ]
 TLS_RUNS = [Run("select", 2), Run("tpcb", 2), Run("transfer", 2, level="read committed")]
 TPCC_WEIGHT, QUERIES_WEIGHT = 7, 5
@@ -76,7 +81,8 @@ def steps(server: Server, options: argparse.Namespace, unit: float, tls: bool) -
     accounts = Table("accounts", options.rows, width=84, branches=10)
     wide = WideTable("wide", options.rows, width=WIDE_BYTES // options.rows, random_filler=True)
     workloads: dict[str, Workload] = {name: make(options.rows, accounts if name in ("select", "tpcb", "aggregate") else None)
-                                      for name, make in WORKLOADS.items()} | {"select-wide": Select(wide)}
+                                      for name, make in WORKLOADS.items()}
+    workloads |= {"select-wide": Select(wide), "read-mostly": mixes.ReadMostly(options.rows), "large-values": mixes.LargeValues(options.rows)}
     runs = TLS_RUNS if tls else RUNS
     yield "load by COPY", partial(tables.load, server, [table for run in runs for table in workloads[run.workload].tables])
     yield "ANALYZE", server.finish_load
@@ -85,6 +91,10 @@ def steps(server: Server, options: argparse.Namespace, unit: float, tls: bool) -
         yield title, partial(run_transactions, server, run, workloads[run.workload].script, seconds(run.weight))
     if tls:
         return
+    # Writes take other branches on a node that has cached columns or has swept, so more transactions follow these steps.
+    yield "reports", partial(bulk.reports, server, options.rows)
+    yield "old versions", partial(bulk.old_versions, server, options.rows)
+    yield "vectors", partial(bulk.vectors, server, options.rows)
     # The shop's largest table has two fifths of this number.
     shop_rows = options.rows * 5 // 2
     yield "load of the shop", partial(shop.load, server, shop_rows)
