@@ -35,6 +35,8 @@ class Reports:
                 receipt = random.randbytes(RECEIPT_BYTES)
                 self.first_bytes.append(receipt[0])
                 copy.write_row((id, id % SHOPS, 0, receipt))
+        # A query runs at followers only if it is expected to be long.
+        database.run("ANALYZE sales")
 
     def step(self) -> None:
         node = next(self.readers)

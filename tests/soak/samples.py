@@ -20,8 +20,9 @@ ROLLBACK_CAUSES = ["the session of the schema change is gone", "disk full", "cou
 
 
 def metric(node: Node, name: str) -> float:
+    """A counter may be missing until its first event."""
     try:
-        return node.metrics()[name]
+        return node.metrics().get(name, 0)
     except (OSError, http.client.HTTPException) as error:
         raise NotYet(error) from None
 
