@@ -81,8 +81,8 @@ def run(options: argparse.Namespace) -> None:
                     lags += [lag for (lag,) in session.execute(LAG)]
                     time.sleep(SAMPLE_EVERY)
             lags.sort()
-            print(f"| lag at p99, TPC-B with {clients} clients | {lags[len(lags) * 99 // 100]:.1f} s | median {statistics.median(lags):.1f} s, "
-                  f"at {running.result():.0f} transactions a second |", flush=True)
+            print(f"| lag at p99, TPC-B with {clients} client{'s' * (clients > 1)} | {lags[len(lags) * 99 // 100]:.1f} s | "
+                  f"median {statistics.median(lags):.1f} s, at {running.result():.0f} transactions a second |", flush=True)
         sites.await_present()
         workload.check(west, before, acknowledged[east])
         pauses(sites, options.pairs)
