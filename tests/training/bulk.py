@@ -44,10 +44,10 @@ REPORTS = [
 ]
 # The second scan at a node fills its cache of columns, and the later ones read it.
 REPORT_ROUNDS = 12
-DIMENSIONS, TOPICS = 192, 30
+DIMENSIONS, TOPICS = 128, 30
 # An index of fewer than 2,000 vectors has one cell.
 VECTORS_MIN = 2500
-SEARCHES = 300
+SEARCHES = 200
 
 
 @contextlib.contextmanager
@@ -78,7 +78,7 @@ def old_versions(server: Server, rows: int) -> None:
     """Scans before and after sweeps. VACUUM begins one at once, where a node would wait for seconds."""
     scans = "SELECT max(state), sum(tries) FROM tasks; SELECT id FROM tasks WHERE tries >= 0 ORDER BY tries LIMIT 50"
     execute_each(server, f"""CREATE TABLE tasks (id int PRIMARY KEY, tries int NOT NULL, state text); CREATE INDEX ON tasks (tries);
-                             INSERT INTO tasks SELECT n, n % 10, 'new' FROM generate_series(1, {rows // 4}) n""")
+                             INSERT INTO tasks SELECT n, n % 10, 'new' FROM generate_series(1, {rows // 10}) n""")
     for deleted in range(2):
         for _ in range(3):
             server.sql("UPDATE tasks SET tries = tries + 1, state = 'tried'")
@@ -90,7 +90,7 @@ def vectors(server: Server, rows: int) -> None:
     def vector() -> str:
         return str([round(chance.gauss(mean, 0.7), 3) for mean in chance.choice(topics)])
 
-    chance, count = random.Random(0), max(VECTORS_MIN, rows // 4)
+    chance, count = random.Random(0), max(VECTORS_MIN, rows // 5)
     topics = [[chance.gauss() for _ in range(DIMENSIONS)] for _ in range(TOPICS)]
     execute_each(server, f"CREATE EXTENSION vector; CREATE TABLE passages (id int PRIMARY KEY, shelf int, embedding vector({DIMENSIONS}))")
     with sessions_in_turn(server) as sessions:
