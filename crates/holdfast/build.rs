@@ -14,6 +14,8 @@ const COMMIT_DIGITS: usize = 7;
 
 fn main() {
     run_path::add_for_shared_rocksdb();
+    // `tests/training/instrument.sh` sets it.
+    println!("cargo::rustc-check-cfg=cfg(instrumented)");
     // Read at run time: checkouts that share a target directory share this program.
     let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
     // Cargo shortens an absolute path only if it is inside of the package. So in another checkout it finds another list of

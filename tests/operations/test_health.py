@@ -120,3 +120,15 @@ def test_a_draining_node_gets_no_leaderships(cluster):
     # The planner counts the replicas, and then begins its moves.
     eventually(lambda: "12" in holdfast("node", "status", "--rpc-addr", leader.rpc_addr)[1].split())
     assert "move the leadership" not in leader.log.read_text()
+
+
+def test_a_node_exits_without_the_destructors_of_libraries(cluster):
+    """A thread that was still in RocksDB used its destroyed mutexes, and SIGTERM ended the node with SIGABRT."""
+    [node] = cluster(1, start=False)
+    # The dynamic loader then logs the constructors and destructors that it calls.
+    node.env["LD_DEBUG"] = "files"
+    node.start()
+    assert node.stop() == 0
+    log = node.log.read_text()
+    assert "calling init" in log
+    assert "calling fini" not in log

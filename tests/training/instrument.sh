@@ -21,4 +21,5 @@ while [ $# -gt 0 ]; do
 done
 
 # With the default of one counter for each indirect call, most of their targets would be lost.
-exec "${kept[@]}" -C embed-bitcode=no -C profile-generate -C llvm-args=-vp-counters-per-site=4
+# With `instrumented`, the program writes its counts itself, because it runs no handlers at its exit.
+exec "${kept[@]}" --cfg instrumented -C embed-bitcode=no -C profile-generate -C llvm-args=-vp-counters-per-site=4

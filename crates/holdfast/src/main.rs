@@ -38,6 +38,7 @@ mod systemd;
 mod telemetry;
 mod thresholds;
 
+use std::io::Write;
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -85,16 +86,31 @@ fn main() -> ExitCode {
         None => Ok(()),
     });
     let status = match done {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(()) => 0,
         Err(e) => {
             // Always one line, for scripts and logs.
             let line = format!("{e:#}").replace('\n', " ");
             logging::write_last(&format!("holdfast: {line}"));
-            ExitCode::from(exit_status(&e))
+            exit_status(&e)
         }
     };
     logging::flush();
-    status
+    exit_without_destructors(status)
+}
+
+/// An ordinary exit destroys the static objects of RocksDB. A thread that still uses them would then abort the process.
+fn exit_without_destructors(status: u8) -> ! {
+    // Whole lines are written already, and a failure of those was reported.
+    let _ = std::io::stdout().flush();
+    #[cfg(instrumented)]
+    {
+        unsafe extern "C" {
+            safe fn __llvm_profile_write_file() -> std::ffi::c_int;
+        }
+        __llvm_profile_write_file();
+    }
+    // SAFETY: it only ends the process.
+    unsafe { libc::_exit(status.into()) }
 }
 
 /// 2 for wrong options, 3 if a check has found a difference, 1 for all other errors.
