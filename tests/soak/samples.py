@@ -20,7 +20,7 @@ ROLLBACK_CAUSES = ["the session of the schema change is gone", "disk full", "cou
 
 
 def metric(node: Node, name: str) -> float:
-    """A counter may be missing until its first event."""
+    """A node that is still starting lacks its counters."""
     try:
         return node.metrics().get(name, 0)
     except (OSError, http.client.HTTPException) as error:

@@ -22,7 +22,7 @@ READS = 100
 
 
 def counts(metric: str) -> Callable[[Member], bool]:
-    return lambda member: member.node.metrics().get(metric, 0) > 0
+    return lambda member: member.node.metrics()[metric] > 0
 
 
 def searches_index(member: Member) -> bool:
