@@ -31,6 +31,7 @@ def test_older_definitions_keep_their_texts(start: Callable[..., Node]) -> None:
     node = start(flags=["--hold-version", "8"])
     node.sql(OLDER)
     assert node.sql(ROW_TYPES) == [("=r/root",)] * 3
+    assert node.sql("TABLE grants") == [("SELECT",)]
     for statement in "CREATE TABLE t (acl aclitem[])", "CREATE VIEW v AS SELECT makeaclitem(0, 10, 'SELECT', false)::text", \
             "CREATE TABLE t AS SELECT relacl FROM ledgers()":
         with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="needs cluster version 9"):
