@@ -149,10 +149,10 @@ def test_cr7_only_a_superuser_locks_the_runs(log_in):
     root, ann = log_in("root"), log_in("ann")
     ann.execute("CREATE VIEW runs AS TABLE cron.job_run_details")
     for target in "cron.job_run_details", "cron.job_run_details IN SHARE MODE", "runs IN EXCLUSIVE MODE":
-        refused(ann, "42501", f"SELECT; LOCK {target}")
-        root.execute(f"SELECT; LOCK {target}")
+        refused(ann, "42501", f"LOCK {target}; SELECT")
+        root.execute(f"LOCK {target}; SELECT")
     # pg_dump takes this one.
-    ann.execute("SELECT; LOCK cron.job_run_details IN ACCESS SHARE MODE")
+    ann.execute("LOCK cron.job_run_details IN ACCESS SHARE MODE; SELECT")
 
 
 def test_cr7_a_row_with_the_id_of_another_job_does_not_move_that(log_in):
