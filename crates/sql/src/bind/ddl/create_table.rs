@@ -131,10 +131,14 @@ impl Binder<'_> {
                     if let Some(source) = likes.next() {
                         self.note_use(source.id, catalog::access::Privileges::NONE).whole =
                             catalog::access::Privileges::SELECT;
+                        let first = out.columns.len();
                         let before = std::mem::replace(&mut self.stored_text, true);
                         let copied = self.like(&source, like, &known, &mut out, &mut primary);
                         self.stored_text = before;
                         copied?;
+                        for column in &mut out.columns[first..] {
+                            column.ty = self.shown_type(column.ty);
+                        }
                     }
                 }
             }
@@ -173,7 +177,7 @@ impl Binder<'_> {
         for column in source.columns.iter().filter(|c| !c.hidden) {
             let mut spec = ColumnSpec {
                 name: column.name.clone(),
-                ty: self.shown_type(column.ty),
+                ty: column.ty,
                 not_null: !column.nullable,
                 default: None,
                 generated: GeneratedSpec::No,
