@@ -22,7 +22,7 @@ from .indexes import Indexes
 from .member import Member, wait
 from .migrations import Migrations
 from .regions import Regions
-from .tickets import Tickets
+from .tickets import ORDERED_FROM, Tickets
 from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
 from .views import Views
 
@@ -95,11 +95,14 @@ class Run:
                 Indexes(self.database, self.members),
             ]
         if self.old_version >= COMPATIBILITY_VERSION:
-            self.activities += [Tickets(self.database, self.members), Views(self.database, self.members, self.old_version)]
+            # Without ORDER, a node takes blocks if another region answers in 5 ms or more, as on a busy machine.
+            options = "ORDER" if self.old_version >= ORDERED_FROM else ""
+            self.activities += [Tickets(self.database, self.members, options), Views(self.database, self.members, self.old_version)]
         self.start_clients()
 
     def begin_new_features(self) -> None:
         self.activities = [Formats(self.database, self.members, self.new), Features(self.database, self.members, self.new, self.external, self.secrets)]
+        self.activities.append(Tickets(self.database, self.members))
         self.start_clients()
 
     def start_clients(self) -> None:

@@ -12,10 +12,10 @@ ORDERED_FROM = 8
 class Tickets:
     """Each node keeps the rest of its block, unless it restarts."""
 
-    def __init__(self, database: Database, members: list[Member]) -> None:
+    def __init__(self, database: Database, members: list[Member], options: str = "") -> None:
         self.members = members
         self.given: list[int] = []
-        database.run("CREATE SEQUENCE ticket")
+        database.run(f"CREATE SEQUENCE ticket {options}")
 
     def check(self, restarted: Member) -> None:
         self.finish()
