@@ -109,13 +109,13 @@ def write_profiles_to(folder: pathlib.Path) -> None:
 
 
 def stop(node: Node, profiles: pathlib.Path | None) -> None:
-    """LLVM's runtime creates an empty file at the start, and fills it when `main` returns. A killed node leaves it empty."""
+    """LLVM's runtime creates an empty file at the start, and `main` fills it at its end. A killed node leaves it empty."""
     if status := node.stop(STOP_SECONDS):
         raise Failed(f"node {node.number} has ended with status {status}: {node.log_tail()}")
     if profiles:
         file = profiles / f"node-{node.process.pid}.profraw"
         if not file.exists() or not file.stat().st_size:
-            raise Failed(f"node {node.number} has written no profile to {file}: build the binary with -Cprofile-generate")
+            raise Failed(f"node {node.number} has written no profile to {file}: build the binary with tests/training/instrument.sh")
 
 
 if __name__ == "__main__":
