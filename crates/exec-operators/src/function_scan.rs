@@ -1,12 +1,10 @@
 //! Set-returning functions in FROM, with their rows side by side.
 
 use base::memory::Reservation;
-use datum::builtin::aclitem;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result, Type};
 use exec_state::basics::error::out_of_memory;
 use sql_eval::Expr;
-use sql_eval::function::set_function;
 use sql_eval::functions::series::SetRows;
 
 use super::{BATCH_ROWS, Cx, Next, Operator, eval_rows};
@@ -44,14 +42,8 @@ pub(super) fn call(
         let rows = eval.session.call_routine(&values, &types)?;
         return Ok(SetRows::made(rows.iter().map(|value| vec![value.clone()]).collect()));
     }
-    // A definition from before cluster version 9 passes an access control list as texts.
-    let declared: &[Type] = match types[..] {
-        [given] if aclitem::is_older_list(given, aclitem::LIST) => &[aclitem::LIST],
-        _ => &types,
-    };
-    if let Some(function) = set_function(name, &types)
-        .or_else(|| set_function(name, declared))
-        .or_else(|| sql::declared_set_function(name))
+    if let Some(function) =
+        sql_eval::function::set_function(name, &types).or_else(|| sql::declared_set_function(name))
     {
         return function.rows(&values, eval);
     }

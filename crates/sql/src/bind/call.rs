@@ -2,7 +2,7 @@
 //! of overloads and its messages.
 
 use base::version::Inactive;
-use datum::builtin::aclitem::TEXTS;
+use datum::builtin::aclitem::{TEXTS, is_older_list};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::Expr;
@@ -352,6 +352,27 @@ impl Binder<'_> {
         }
     }
 
+    /// Converts the arguments to the types from [`Binder::choose_set_function`], and then to the declared ones.
+    pub(super) fn set_arguments(
+        &mut self,
+        function: &function::SetFunction,
+        args: Vec<(Expr, Pos)>,
+        wanted: &[Type],
+    ) -> Result<Vec<Expr>> {
+        let mut out = Vec::with_capacity(args.len());
+        for (place, ((expr, at), ty)) in args.into_iter().zip(wanted).enumerate() {
+            let value = self.coerce(expr, at, *ty)?;
+            out.push(match function.args.get(place) {
+                // No definition stores this cast, and no other node evaluates it.
+                Some(function::ArgType::Exact(declared)) if is_older_list(*ty, *declared) => {
+                    Expr::Cast { expr: Box::new(value), to: ColumnType::plain(*declared), explicit: true }
+                }
+                _ => value,
+            });
+        }
+        Ok(out)
+    }
+
     /// Returns 0A000 if the clause cannot have a set-returning function.
     pub(super) fn check_set_allowed(&mut self, pos: Pos) -> Result<()> {
         let level = self.level();
@@ -376,10 +397,7 @@ impl Binder<'_> {
         pos: Pos,
     ) -> Result<Expr> {
         self.check_set_allowed(pos)?;
-        let mut out = Vec::with_capacity(args.len());
-        for ((expr, at), ty) in args.into_iter().zip(&wanted) {
-            out.push(self.coerce(expr, at, *ty)?);
-        }
+        let out = self.set_arguments(function, args, &wanted)?;
         let columns: Vec<Type> =
             function.columns.iter().map(|(_, ret)| result_type(*ret, function.args, &wanted)).collect();
         let ty = match columns.as_slice() {

@@ -562,10 +562,7 @@ impl Binder<'_> {
         let Some((function, wanted)) = self.choose_set_function(name, &types, pos)? else {
             return Ok(false);
         };
-        let mut out = Vec::with_capacity(args.len());
-        for ((expr, at), ty) in args.into_iter().zip(&wanted) {
-            out.push(self.coerce(expr, at, *ty)?);
-        }
+        let out = self.set_arguments(function, args, &wanted)?;
         let mut columns: Vec<(String, Type)> = function
             .columns
             .iter()
