@@ -19,7 +19,9 @@ OLDER = """
     CREATE FUNCTION last_item(c pg_class) RETURNS text LANGUAGE sql AS 'SELECT c.relacl[2]::text';
     CREATE VIEW passed AS SELECT last_item(c) FROM pg_class c WHERE relname = 'ledger';
     CREATE TABLE saved AS SELECT relacl FROM pg_class WHERE relname = 'ledger';
-    CREATE TABLE similar_rows (LIKE pg_namespace)
+    CREATE TABLE similar_rows (LIKE pg_namespace, CHECK (nspacl[1] LIKE '%=%'));
+    CREATE TABLE whole_rows (n pg_namespace);
+    CREATE VIEW listed AS SELECT (aclexplode(relacl)).grantee FROM saved
 """
 ROW_TYPES = "SELECT relacl[2]::text FROM returned() UNION ALL TABLE passed"
 TYPES = """SELECT DISTINCT atttypid::regtype::text FROM pg_attribute
@@ -32,8 +34,10 @@ def test_older_definitions_keep_their_texts(start: Callable[..., Node]) -> None:
     node.sql(OLDER)
     assert node.sql(ROW_TYPES) == [("=r/root",)] * 3
     assert node.sql("TABLE grants") == [("SELECT",)]
+    assert node.sql("TABLE listed EXCEPT SELECT oid FROM pg_roles") == [(0,)]
     for statement in "CREATE TABLE t (acl aclitem[])", "CREATE VIEW v AS SELECT makeaclitem(0, 10, 'SELECT', false)::text", \
-            "CREATE TABLE t AS SELECT relacl FROM ledgers()":
+            "CREATE TABLE t AS SELECT relacl FROM ledgers()", "CREATE INDEX ON whole_rows (((n).nspacl))", \
+            "ALTER TABLE whole_rows ADD CHECK ((n).nspacl <> '{}')":
         with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="needs cluster version 9"):
             node.sql(statement)
     node.stop()
@@ -43,6 +47,7 @@ def test_older_definitions_keep_their_texts(start: Callable[..., Node]) -> None:
     assert node.sql("SELECT item FROM readers") == [("=r/root",)]
     assert node.sql(ROW_TYPES) == [("=r/root",)] * 3
     assert node.sql("TABLE grants") == [("SELECT",)]
+    assert node.sql("TABLE listed EXCEPT SELECT oid FROM pg_roles") == [(0,)]
     assert node.sql("SELECT relacl[2]::text FROM ledgers()") == [("=r/root",)]
     assert node.sql("SELECT pg_input_is_valid('nobody=r/root', 'aclitem')") == [(False,)]
     assert node.sql(TYPES) == [("text[]",)]

@@ -3,7 +3,10 @@
 //! Version 0.5.0 has access control lists as `text[]`. They keep that type while its nodes may run, and for good in the
 //! definitions of that time, which may pass them to functions of texts.
 
+use std::sync::Arc;
+
 use base::version::Inactive;
+use catalog::TableDescriptor;
 use datum::builtin::aclitem::{self, TEXTS};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
@@ -34,6 +37,16 @@ impl Binder<'_> {
     /// The type that a column of a system table has here.
     pub(super) fn shown_type(&self, ty: ColumnType) -> ColumnType {
         if ty.ty == aclitem::LIST && !self.has_catalog_types() { TEXTS.into() } else { ty }
+    }
+
+    /// A table whose columns have their [types](Binder::shown_type).
+    pub(super) fn with_shown_columns(&self, mut table: Arc<TableDescriptor>) -> Arc<TableDescriptor> {
+        if table.columns.iter().any(|column| self.shown_type(column.ty).ty != column.ty.ty) {
+            for column in &mut Arc::make_mut(&mut table).columns {
+                column.ty = self.shown_type(column.ty);
+            }
+        }
+        table
     }
 
     /// Gives the columns of a scan of a system table their [types](Binder::shown_type). They keep their ids, by which

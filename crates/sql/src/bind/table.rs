@@ -6,6 +6,7 @@ use std::sync::Arc;
 use catalog::{
     CatalogView, ColumnDescriptor, Generated, IndexDescriptor, IndexExprs, IndexKeyKind, TableDescriptor,
 };
+use datum::builtin::aclitem;
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
 use datum::volatility::Volatility;
@@ -190,7 +191,13 @@ impl Binder<'_> {
         let is_stored =
             matches!(clause, Clause::Check | Clause::Generated | Clause::IndexExpr | Clause::IndexPredicate);
         let semantics = if is_stored { Semantics::Current } else { self.semantics };
-        self.in_semantics(semantics, |b| b.bind_over_row(table, columns, e, clause))
+        let bound = self.in_semantics(semantics, |b| b.bind_over_row(table, columns, e, clause))?;
+        // A field of a system table's row type can be an `aclitem[]`. The text or the type of a key would name that.
+        if is_stored && self.is_before_version_9 && bound.any(&|part| part.ty().innermost() == aclitem::TYPE)
+        {
+            self.require_catalog_type(aclitem::TYPE)?;
+        }
+        Ok(bound)
     }
 
     fn bind_over_row(

@@ -71,6 +71,7 @@ impl Binder<'_> {
                 }
                 TableElement::Like(like) => {
                     let source = self.table(&like.table)?;
+                    let source = self.with_shown_columns(source);
                     for column in source.columns.iter().filter(|c| !c.hidden) {
                         add(&column.name, column.ty)?;
                     }
@@ -131,14 +132,10 @@ impl Binder<'_> {
                     if let Some(source) = likes.next() {
                         self.note_use(source.id, catalog::access::Privileges::NONE).whole =
                             catalog::access::Privileges::SELECT;
-                        let first = out.columns.len();
                         let before = std::mem::replace(&mut self.stored_text, true);
                         let copied = self.like(&source, like, &known, &mut out, &mut primary);
                         self.stored_text = before;
                         copied?;
-                        for column in &mut out.columns[first..] {
-                            column.ty = self.shown_type(column.ty);
-                        }
                     }
                 }
             }
