@@ -49,13 +49,6 @@ pub(super) struct Run {
     pub max_rows: usize,
 }
 
-impl Run {
-    /// Whether more statements of the same query string follow. Only the simple protocol describes while it runs.
-    pub fn has_more_statements(self) -> bool {
-        self.describe && !self.commit
-    }
-}
-
 /// Stops `work` when its statement is cancelled or the deadline has passed, whether it waits or computes.
 pub(crate) async fn cancellable<T>(
     cancel: &CancelHandle,

@@ -52,8 +52,9 @@ impl Session {
             if bound.fields.is_none() {
                 output.no_columns();
             }
-            // Several statements of one query string are a block, too.
-            let in_block = self.is_in_block() || run.has_more_statements();
+            // Several statements of one query string are a block, too. Only the simple protocol describes while it runs.
+            let in_block = self.is_in_block()
+                || run.describe && portal.prepared.parsed.as_ref().is_some_and(|parsed| !parsed.is_alone());
             match statement {
                 Statement::Set { name, value, local } => {
                     if *local && !in_block {
@@ -161,7 +162,7 @@ impl Session {
                     done("SET")
                 }
                 Statement::SetConstraints { names, deferred } => {
-                    self.set_constraints(names.as_deref(), *deferred).await?;
+                    self.set_constraints(names.as_deref(), *deferred, in_block).await?;
                     done(tag)
                 }
                 Statement::Prepare { name, types, statement } => {
@@ -424,10 +425,15 @@ impl Session {
     }
 
     /// SET CONSTRAINTS.
-    async fn set_constraints(&mut self, names: Option<&[Vec<String>]>, deferred: bool) -> Result<()> {
+    async fn set_constraints(
+        &mut self,
+        names: Option<&[Vec<String>]>,
+        deferred: bool,
+        in_block: bool,
+    ) -> Result<()> {
         self.ensure_tx().await?;
         let catalog = self.session_catalog();
-        if !self.is_in_block() && self.autocommit && self.tx.as_ref().is_some_and(|tx| tx.statements == 0) {
+        if !in_block && self.autocommit && self.tx.as_ref().is_some_and(|tx| tx.statements == 0) {
             self.warn_of_no_block("SET CONSTRAINTS");
         }
         let oids = names.map(|names| deferred::constraints(names, deferred, &catalog)).transpose()?;
