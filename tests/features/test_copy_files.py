@@ -90,6 +90,23 @@ def test_a_directory_with_another_file_of_the_node_is_not_read(start, certs, fil
         assert refusal(session, "CREATE TABLE t (line text); COPY t FROM 'rows'").sqlstate == "55000"
 
 
+@pytest.mark.parametrize("target", ["files/rows", "files", "elsewhere"])
+def test_a_directory_with_a_linked_secret_is_not_read(start, files, tmp_path, target):
+    (files / "rows").write_text("password\n")
+    (tmp_path / "elsewhere").write_text("password\n")
+    secrets = tmp_path / "secrets"
+    (secrets / "sql").mkdir(parents=True)
+    (secrets / "sql" / "cycle").symlink_to(secrets)
+    (secrets / "sql" / "linked").symlink_to(tmp_path / target)
+    node = start(flags=["--external-io-dir", str(files), f"--secrets={secrets}"])
+    with node.connect() as session:
+        session.execute("CREATE TABLE t (line text)")
+        if target == "elsewhere":
+            assert session.execute("COPY t FROM 'rows'").statusmessage == "COPY 1"
+        else:
+            assert refusal(session, "COPY t FROM 'rows'").sqlstate == "55000"
+
+
 def test_a_file_that_changes_is_not_loaded(reader, files):
     (files / "rows").write_text("1\tone\n")
     with reader.connect() as session, reader.connect() as other, concurrent.futures.ThreadPoolExecutor() as pool:

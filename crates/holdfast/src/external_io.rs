@@ -1,5 +1,6 @@
 //! The options for files and servers outside of the cluster, and stores for commands that run without a cluster.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
@@ -137,6 +138,30 @@ pub fn entry_of_data_dir(dir: &Path, data_dir: &Path) -> Option<PathBuf> {
 /// Whether a path is this folder or lies below it, after links are followed.
 pub fn is_within(path: &Path, folder: &Path) -> bool {
     matches!((real_path(path), real_path(folder)), (Ok(path), Ok(folder)) if path.starts_with(&folder))
+}
+
+/// Whether one of two paths lies within the other.
+pub fn overlaps(one: &Path, other: &Path) -> bool {
+    is_within(one, other) || is_within(other, one)
+}
+
+/// Whether a tree, or the target of a link at any depth of it, overlaps a folder.
+pub fn leads_into(tree: &Path, folder: &Path) -> bool {
+    let mut pending = vec![tree.to_path_buf()];
+    // Links may form a cycle.
+    let mut seen = BTreeSet::new();
+    while let Some(path) = pending.pop() {
+        if overlaps(&path, folder) {
+            return true;
+        }
+        if let Ok(real) = path.canonicalize()
+            && let Ok(entries) = std::fs::read_dir(&real)
+            && seen.insert(real)
+        {
+            pending.extend(entries.flatten().map(|entry| entry.path()));
+        }
+    }
+    false
 }
 
 /// The absolute path without links and `..`. It need not exist.

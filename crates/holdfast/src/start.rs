@@ -267,17 +267,11 @@ fn exposes_secrets(dir: &Path, options: &StartOptions, secrets: Option<&Source>)
     // A certificate or its key may be a link that leads out of its folder.
     let entries = options.certs_dir.iter().filter_map(|folder| std::fs::read_dir(folder).ok()).flatten();
     let mut certificates = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_file());
-    // These have files at any depth.
-    let trees = [
-        secrets.map(crate::secrets::path_of),
-        options.audit_store.as_deref().and_then(external_io::local_path),
-    ];
+    let audit_store = options.audit_store.as_deref().and_then(external_io::local_path);
     own_paths(options).any(|(_, path)| external_io::is_within(path, dir))
         || certificates.any(|path| external_io::is_within(&path, dir))
-        || trees
-            .into_iter()
-            .flatten()
-            .any(|tree| external_io::is_within(tree, dir) || external_io::is_within(dir, tree))
+        || audit_store.is_some_and(|store| external_io::overlaps(store, dir))
+        || secrets.is_some_and(|source| external_io::leads_into(crate::secrets::path_of(source), dir))
 }
 
 fn check_audit_store(url: &str, has_secrets: bool, data_dir: &Path) -> Result<()> {
