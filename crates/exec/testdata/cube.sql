@@ -57,8 +57,18 @@ SELECT id FROM places ORDER BY spot <-> ll_to_earth(10.2, 10.1) LIMIT 4;
 SELECT id FROM places WHERE spot = ll_to_earth(3, 4);
 SELECT id FROM places ORDER BY spot LIMIT 2;
 DO $$ BEGIN UPDATE places SET lat = 'NaN' WHERE id = 0; EXCEPTION WHEN check_violation THEN RAISE NOTICE '%', SQLERRM; END $$;
+-- An optimised build once took -0 for the distance of the origin, and its index then lacked the boxes around it.
+CREATE TABLE around (id int PRIMARY KEY, c cube);
+INSERT INTO around VALUES (1, '(-1),(1)'), (2, '(-1, -1),(1, 1)'), (3, '(-1.5, -1.9, -3),(1.6, 0, 3)'), (4, '(0, 0)'), (5, '(-0, -0, -0)');
+INSERT INTO around SELECT i, cube(ARRAY[i, i]) FROM generate_series(6, 3000) i;
+CREATE INDEX ON around USING gist (c);
+ANALYZE around;
+SELECT id FROM around WHERE c && '(0)' ORDER BY id;
+SELECT id FROM around WHERE c && '(-0, -0, -0)' ORDER BY id;
+SELECT id FROM around WHERE c @> '(0, 0)' ORDER BY id;
+SELECT id FROM around WHERE c <@ '(-2, -2, -3),(2, 0, 3)' ORDER BY id;
 -- Dependencies.
-DROP TABLE shapes, keyed, plots, places;
+DROP TABLE shapes, keyed, plots, places, around;
 DROP EXTENSION cube, earthdistance;
 CREATE SCHEMA tools;
 CREATE EXTENSION earthdistance SCHEMA tools CASCADE;

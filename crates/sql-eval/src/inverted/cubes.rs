@@ -17,7 +17,7 @@
 //! A cube that overlaps a region has its lower corner in it, or at most the size of its class before it. A search covers
 //! that area with a few cells, for each class. Each search also reads the cubes that have fewer dimensions than its own.
 
-use datum::extensions::cube::{Cube, Side};
+use datum::extensions::cube::{Cube, Side, greatest};
 use datum::{Datum, Result};
 
 use super::{CUBE, TermClass, TermOperator, TermQuery};
@@ -49,8 +49,8 @@ pub(super) fn operator(function: &Function, is_left: bool) -> Option<TermOperato
 
 pub(super) fn term(cube: &Cube) -> Vec<u8> {
     let sides = &cube.sides()[..cube.dimensions().min(DIMENSIONS)];
-    let greatest = sides.iter().fold(0.0, |found: f64, side| found.max(side.0.abs()).max(side.1.abs()));
-    let Some(shell) = shell_of(greatest).filter(|_| !sides.is_empty() && !has_nan(cube)) else {
+    let coordinates = sides.iter().flat_map(|side| [side.0.abs(), side.1.abs()]);
+    let Some(shell) = shell_of(magnitude(coordinates)).filter(|_| !sides.is_empty() && !has_nan(cube)) else {
         return vec![CUBE, 0];
     };
     let corner: Vec<u32> = sides.iter().map(|side| step(side.low(), shell)).collect();
@@ -125,8 +125,8 @@ impl Group {
 
     /// Adds the spans with its cubes that overlap a region.
     fn search(self, region: &[Interval], spans: &mut Vec<TermQuery>) {
-        let nearest = region.iter().fold(0.0, |found: f64, (low, high)| found.max(*low).max(-high));
-        let farthest = region.iter().fold(0.0, |found: f64, (low, high)| found.max(-low).max(*high));
+        let nearest = magnitude(region.iter().flat_map(|(low, high)| [*low, -high]));
+        let farthest = magnitude(region.iter().flat_map(|(low, high)| [-low, *high]));
         let Some(first) = shell_of(nearest) else { return };
         if self.class == HUGE {
             return spans.push(self.shells(first, u8::MAX));
@@ -153,9 +153,16 @@ impl Group {
     }
 }
 
-/// The shell of a magnitude. `None` beyond the last one.
+/// The greatest of these numbers, or +0 if none is positive.
+///
+/// `f64::max` may return -0 here, and Rust 1.100 then removes an `abs` that follows it as needless.
+fn magnitude(numbers: impl Iterator<Item = f64>) -> f64 {
+    numbers.fold(0.0, |found, number| greatest(number, found))
+}
+
+/// The shell of a [`magnitude`]. `None` beyond the last one.
 fn shell_of(magnitude: f64) -> Option<u8> {
-    let exponent = (magnitude.abs().to_bits() >> 52) as i32 - 1022;
+    let exponent = (magnitude.to_bits() >> 52) as i32 - 1022;
     u8::try_from((exponent - FIRST_EXPONENT).max(0)).ok()
 }
 

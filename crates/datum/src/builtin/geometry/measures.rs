@@ -42,11 +42,18 @@ impl Point {
     }
 
     pub fn min(self, other: Point) -> Point {
-        Point { x: self.x.min(other.x), y: self.y.min(other.y) }
+        self.preferring(other, f64::lt)
     }
 
     pub fn max(self, other: Point) -> Point {
-        Point { x: self.x.max(other.x), y: self.y.max(other.y) }
+        self.preferring(other, f64::gt)
+    }
+
+    /// Takes each coordinate of `other` that is better, or whose own one is NaN. With `f64::min` and `max`, the
+    /// compiler would choose between 0 and -0.
+    fn preferring(self, other: Point, is_better: fn(&f64, &f64) -> bool) -> Point {
+        let choose = |own: f64, other: f64| if own.is_nan() || is_better(&other, &own) { other } else { own };
+        Point { x: choose(self.x, other.x), y: choose(self.y, other.y) }
     }
 
     /// The product of complex numbers.
