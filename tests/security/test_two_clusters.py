@@ -30,6 +30,8 @@ SECRETS = [
     {"secret": "hushomega", "common": "acne", "number": 8300, "kinds": 50},
 ]
 GUESSES = {"text": "'gout'", "integer": "7150"}
+# The statements whose pages in the console are compared.
+WITH_PAGES = "^SELECT count.* FROM public.closed "
 
 # Columns whose values may differ, as patterns for `view.column` or `function.function`. So may all points in time.
 UNEQUAL_COLUMNS = {
@@ -242,6 +244,18 @@ class Reader:
             second.execute("SELECT")
             eventually(lambda: self.rows("SELECT FROM holdfast_session_history WHERE state = 'idle in transaction'"))
 
+    def await_history(self):
+        [(asked,)] = self.rows("SELECT now()")
+        eventually(lambda: self.rows(f"SELECT FROM holdfast_statement_history WHERE recorded_at > '{asked}' LIMIT 1"))
+
+    def have_totals(self):
+        """An interval has totals only for its slowest plans. So the statements whose pages are compared run once more,
+        in an interval with few others."""
+        self.await_history()
+        for question in [question for question in self.answers if re.match(WITH_PAGES, question)]:
+            self.ask(question.replace("MOMENT", self.moment), alone=True)
+        self.await_history()
+
     def browse(self):
         """Gets each route, and the page of each statement that has failed."""
         tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.node.certs.authority))
@@ -252,7 +266,7 @@ class Reader:
         sources = "".join(path.read_text() for path in files)
         routes = set(re.findall(r'"(/[a-z][a-z./-]*|/)"', sources))
         assert {"/metrics", "/sessions", "/history"} <= routes
-        ids = self.rows("SELECT DISTINCT queryid FROM holdfast_execution_history WHERE query ~ '^SELECT count.* FROM public.closed '")
+        ids = self.rows(f"SELECT DISTINCT queryid FROM holdfast_execution_history WHERE query ~ '{WITH_PAGES}'")
         for path in sorted(routes) + [f"/statement?id={queryid}" for queryid, in ids]:
             try:
                 page = browser.open(origin + path, timeout=60)
@@ -355,8 +369,7 @@ def interview(secrets, folder):
         reader.ask_about_tables()
         reader.ask_about_copies()
         reader.be_sampled()
-        [(asked,)] = reader.rows("SELECT now()")
-        eventually(lambda: reader.rows(f"SELECT FROM holdfast_statement_history WHERE recorded_at > '{asked}' LIMIT 1"))
+        reader.have_totals()
         reader.browse()
         reader.ask_the_catalog()
         reader.call_functions()

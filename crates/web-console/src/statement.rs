@@ -95,7 +95,8 @@ pub async fn page(visit: &Visit<'_>) -> Html {
 fn summary(past: &Past) -> Html {
     let all = Cost::by(past.statements.iter().map(|(_, it)| it), |it| it.query_id);
     let Some(cost) = all.first() else {
-        return html!(r#"<p class="empty">No call of this statement has ended in this time.</p>"#);
+        let text = "No call of this statement has ended in this time, or it was not among those that took the most time.";
+        return html!(r#"<p class="empty">{}</p>"#, text);
     };
     let unless_zero = |count: u64| if count == 0 { Tone::Plain } else { Tone::Warn };
     let (errors, retries) = (cost.sum(|it| it.errors), cost.sum(|it| it.retries));
