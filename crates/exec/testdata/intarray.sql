@@ -14,6 +14,7 @@ SELECT icount('{1,NULL}'), # '{{1,2},{3,4}}'::int[], idx('{5,7,7}', 7), '{5,7}':
 SELECT sort('{3,1,2}'), sort('{3,1,2}', 'DeSc'), sort_asc('{{4,3},{2,1}}'), sort_desc('[5:7]={1,3,2}'), sort('{1}', 'any');
 SELECT sort('{2,1}', 'any');
 SELECT uniq('{1,1,2,1}'), uniq('[5:7]={1,1,2}'), uniq('{{3,3},{1,3}}'), uniq('{}');
+SELECT uniq('{{1,2},{3,4}}'), '[0:1][2:3]={{1,2},{3,4}}'::int[] - 5, '{{1,2},{3,4}}'::int[] - 2;
 SELECT s, subarray('{1,2,3,4}', s), subarray('{1,2,3,4}', s, 2), subarray('{1,2,3,4}', s, -1) FROM unnest('{-5,-2,0,1,4,5}'::int[]) s;
 SELECT a + 2, a + b, a - 2, a - b, a | 0, a | b, a & b FROM (VALUES ('{3,2,1,2}'::int[], '{4,2}'::int[]), ('{}', '{}'), ('[0:1]={2,2}', '{{1},{2}}')) v (a, b);
 SELECT a @> b, a <@ b, a && b, _int_same(a, b), _int_different(a, b) FROM (VALUES ('{1,2,2}'::int[], '{2,1}'::int[]), ('{1,2}', '{2,1}'), ('{}', '{}'), ('{1}', '{}'), (NULL, '{NULL}')) v (a, b);

@@ -152,10 +152,14 @@ fn list(numbers: Vec<i32>) -> Result<Datum> {
     Ok(Datum::array(Type::Int4, values(numbers)?))
 }
 
-/// An array with some elements of another. It keeps the lower bounds, and only its first dimension is longer than 1.
+/// An array with some elements of another. It keeps the lower bounds. Unless it has all elements, only its first
+/// dimension is longer than 1.
 fn shortened(array: &Array, numbers: Vec<i32>) -> Result<Datum> {
     if numbers.is_empty() {
         return list(numbers);
+    }
+    if numbers.len() == array.items.len() {
+        return Ok(Datum::Array(Arc::new(array.clone())));
     }
     let inner = array.inner.iter().map(|dimension| Dimension { len: 1, ..*dimension }).collect();
     Ok(Datum::Array(Arc::new(Array {
