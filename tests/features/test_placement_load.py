@@ -5,6 +5,7 @@ from psycopg.rows import dict_row
 
 from capacity.loaded_cluster import Workload, under_load
 from harness import eventually
+from harness.clusters import allow_follower_reads
 
 READS = Workload("reads", ["kv", "--rows=2000"], ["kv", "--read-percent=100"])
 TRANSFERS = Workload("transfers", ["bank", "--accounts=900"], ["bank"])
@@ -17,8 +18,10 @@ def changes(admin, reason):
 
 
 @pytest.mark.long
-def test_a_full_node_sheds_reads_without_a_flag(cluster):
+def test_a_full_node_sheds_reads_that_no_follower_serves(cluster):
     nodes = cluster(3, cores=0.15)
+    # With replica leases each node serves its own clients, and none is fuller than the others.
+    allow_follower_reads(nodes, False)
     with under_load(nodes, READS):
         admin = nodes[0].connect(row_factory=dict_row)
         eventually(lambda: sum("leadership" in change for change in changes(admin, "lacks CPU time")) >= 2, seconds=120, interval=POLL_SECONDS)
