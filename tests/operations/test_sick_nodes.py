@@ -68,7 +68,7 @@ def test_the_others_take_over_and_the_node_returns_by_itself(cluster, cause):
     assert f"this node {said}" in victim.log.read_text() and f"a peer {said}" in others[0].log.read_text()
     assert said in others[0].admin("status")[1] and said in victim.admin("status")[1]
     assert " sick " in others[0].admin("ls")[1]
-    assert said in others[0].get("/")
+    assert f"is sick now ({why}, and it has withdrawn from the cluster)" in others[0].get("/")
 
     # A healthy node that restarts does not wait for the sick one.
     others[1].kill()
