@@ -13,6 +13,7 @@ OLDER = """
     CREATE VIEW grants AS SELECT privilege_type FROM pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)) || '{}'::text[])
         WHERE relname = 'ledger' AND grantee = 0;
     CREATE FUNCTION ledgers() RETURNS SETOF pg_class BEGIN ATOMIC SELECT * FROM pg_class WHERE relname = 'ledger'; END;
+    CREATE FUNCTION ledgers_row() RETURNS pg_class LANGUAGE sql AS 'SELECT * FROM ledgers()';
     CREATE FUNCTION returned() RETURNS SETOF pg_class LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN
         RETURN QUERY SELECT * FROM pg_class WHERE relname = 'ledger';
         FOR r IN SELECT * FROM pg_class WHERE relname = 'ledger' LOOP RETURN NEXT r; END LOOP; END $$;
@@ -37,7 +38,12 @@ def test_older_definitions_keep_their_texts(start: Callable[..., Node]) -> None:
     assert node.sql("TABLE listed EXCEPT SELECT oid FROM pg_roles") == [(0,)]
     for statement in "CREATE TABLE t (acl aclitem[])", "CREATE VIEW v AS SELECT makeaclitem(0, 10, 'SELECT', false)::text", \
             "CREATE TABLE t AS SELECT relacl FROM ledgers()", "CREATE INDEX ON whole_rows (((n).nspacl))", \
-            "ALTER TABLE whole_rows ADD CHECK ((n).nspacl <> '{}')":
+            "ALTER TABLE whole_rows ADD CHECK ((n).nspacl <> '{}')", "CREATE POLICY p ON whole_rows USING ((n).nspacl <> '{}')", \
+            "CREATE DOMAIN d AS pg_namespace CHECK ((VALUE).nspacl <> '{}')", \
+            "CREATE TABLE t (b boolean DEFAULT ((ledgers_row()).relacl <> '{}'))", \
+            "CREATE FUNCTION f(b boolean DEFAULT (ledgers_row()).relacl <> '{}') RETURNS boolean RETURN b", \
+            """CREATE TRIGGER t BEFORE UPDATE ON whole_rows FOR EACH ROW WHEN ((new.n).nspacl <> '{}')
+                EXECUTE FUNCTION suppress_redundant_updates_trigger()""":
         with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="needs cluster version 9"):
             node.sql(statement)
     node.stop()

@@ -34,6 +34,15 @@ impl Binder<'_> {
         Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message).hint(Inactive::HINT))
     }
 
+    /// Returns 55000 if the text of an expression, or the type of an index key, would name a type that does not exist
+    /// yet. A field of a system table's row type is an `aclitem[]` in each version.
+    pub(super) fn require_storable_types(&self, bound: &Expr) -> Result<()> {
+        if self.is_before_version_9 && bound.any(&|part| part.ty().innermost() == aclitem::TYPE) {
+            self.require_catalog_type(aclitem::TYPE)?;
+        }
+        Ok(())
+    }
+
     /// The type that a column of a system table has here.
     pub(super) fn shown_type(&self, ty: ColumnType) -> ColumnType {
         if ty.ty == aclitem::LIST && !self.has_catalog_types() { TEXTS.into() } else { ty }

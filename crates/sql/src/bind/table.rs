@@ -6,7 +6,6 @@ use std::sync::Arc;
 use catalog::{
     CatalogView, ColumnDescriptor, Generated, IndexDescriptor, IndexExprs, IndexKeyKind, TableDescriptor,
 };
-use datum::builtin::aclitem;
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
 use datum::volatility::Volatility;
@@ -191,13 +190,7 @@ impl Binder<'_> {
         let is_stored =
             matches!(clause, Clause::Check | Clause::Generated | Clause::IndexExpr | Clause::IndexPredicate);
         let semantics = if is_stored { Semantics::Current } else { self.semantics };
-        let bound = self.in_semantics(semantics, |b| b.bind_over_row(table, columns, e, clause))?;
-        // A field of a system table's row type can be an `aclitem[]`. The text or the type of a key would name that.
-        if is_stored && self.is_before_version_9 && bound.any(&|part| part.ty().innermost() == aclitem::TYPE)
-        {
-            self.require_catalog_type(aclitem::TYPE)?;
-        }
-        Ok(bound)
+        self.in_semantics(semantics, |b| b.bind_over_row(table, columns, e, clause))
     }
 
     fn bind_over_row(
@@ -349,10 +342,11 @@ impl Binder<'_> {
         let bound = self.over_row(table, columns, e, clause)?;
         let bound = self.coerce_bool(bound, e.pos, what)?;
         let bound = self.evaluated(bound, columns.iter().map(|column| column.1))?;
-        Ok(self.bound_text(bound, columns))
+        self.bound_text(bound, columns)
     }
 
-    pub(crate) fn bound_text(&self, bound: Expr, columns: &[(SmolStr, ColumnType)]) -> BoundText {
+    pub(crate) fn bound_text(&self, bound: Expr, columns: &[(SmolStr, ColumnType)]) -> Result<BoundText> {
+        self.require_storable_types(&bound)?;
         let domain = |at: u32| Some(columns.get(at as usize)?.1).filter(|ty| ty.domain().is_some());
         let text = crate::deparse::expression(
             &super::base_casts::with_base_casts(&bound, &domain, self.catalog),
@@ -370,7 +364,7 @@ impl Binder<'_> {
         } else {
             text
         };
-        BoundText { text, expr: bound }
+        Ok(BoundText { text, expr: bound })
     }
 
     /// A default as written, bound and shown.
@@ -430,6 +424,7 @@ impl Binder<'_> {
             },
             other => other,
         };
+        self.require_storable_types(&shown)?;
         let text = match e.kind {
             // CURRENT_DATE and its relatives are bound as calls, but shown as they were written.
             ast::ExprKind::SqlValue(value, precision) if !has_cast => {

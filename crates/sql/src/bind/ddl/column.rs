@@ -206,7 +206,7 @@ impl Binder<'_> {
             )
             .at(e.pos as usize));
         }
-        let shown = self.bound_text(bound.clone(), known);
+        let shown = self.bound_text(bound.clone(), known)?;
         let from = bound.ty();
         let expr = self.try_coerce(bound, e.pos, ty, Coercion::Assignment)?.ok_or_else(|| {
             Error::new(
@@ -216,7 +216,7 @@ impl Binder<'_> {
             .hint("You will need to rewrite or cast the expression.")
         })?;
         let shown = if ty.ty.is_row() || self.user_cast(from, ty.ty, Coercion::Assignment).is_some() {
-            self.bound_text(expr.clone(), known)
+            self.bound_text(expr.clone(), known)?
         } else {
             shown
         };

@@ -294,7 +294,7 @@ impl Binder<'_> {
                             .map_err(without_position)?;
                         let name =
                             index_key_name(text, |id| Some(self.catalog.routine_by_id(id)?.name.clone()));
-                        IndexKeySpecKind::Expression(self.bound_text(bound, known), *ty, name)
+                        IndexKeySpecKind::Expression(self.bound_text(bound, known)?, *ty, name)
                     }
                 };
                 keys.push(IndexKeySpec { what, desc: key.desc, nulls_first: key.nulls_first });

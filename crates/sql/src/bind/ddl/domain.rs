@@ -133,7 +133,7 @@ impl Binder<'_> {
         let named = |at: u32| Some(calls::collated(Expr::Column(at, base.ty), collation, true));
         let written = calls::as_written(&collated).unwrap_or(&collated).replace_columns(&named);
         let bound = self.evaluated(written, [base.collated(None)])?;
-        Ok(self.bound_text(bound, &value(None)).text)
+        Ok(self.bound_text(bound, &value(None))?.text)
     }
 
     fn domain_check(

@@ -43,7 +43,7 @@ impl Binder<'_> {
                     self.require_immutable(&bound, message, ast::NO_POS)?;
                     let ty = bound.ty();
                     types.push(ty);
-                    let text = self.bound_text(bound, known);
+                    let text = self.bound_text(bound, known)?;
                     IndexKeySpecKind::Expression(text, ColumnType::plain(ty), expression_name(&element.expr))
                 }
             };

@@ -51,7 +51,7 @@ impl Binder<'_> {
                     )?;
                     types.push(bound.ty());
                     let ty = self.column_type(&bound);
-                    let text = self.bound_text(bound, &known);
+                    let text = self.bound_text(bound, &known)?;
                     IndexKeySpecKind::Expression(
                         text,
                         ColumnType::plain(ty.ty),

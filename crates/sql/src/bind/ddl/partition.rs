@@ -92,7 +92,7 @@ impl Binder<'_> {
             out.push(match (&bound, read.first()) {
                 (_, None) => return Err(invalid("cannot use constant expression as partition key")),
                 (Expr::Column(..), Some(column)) => IndexKeySpecKind::Column(column.name.clone()),
-                _ => IndexKeySpecKind::Expression(self.bound_text(bound, known), ty.into(), String::new()),
+                _ => IndexKeySpecKind::Expression(self.bound_text(bound, known)?, ty.into(), String::new()),
             });
         }
         Ok((strategy, out, self.key_collations(table, known, parts)?))

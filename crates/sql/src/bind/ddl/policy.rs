@@ -56,7 +56,7 @@ impl Binder<'_> {
         // A bound row lists the columns of today.
         if bound.subqueries.is_empty() && !mentions.has_whole_rows() {
             let columns: Vec<_> = table.columns.iter().map(|c| (c.name.as_str().into(), c.ty)).collect();
-            let shown = self.bound_text(bound.condition.remap_columns(&|id| id - bound.first), &columns);
+            let shown = self.bound_text(bound.condition.remap_columns(&|id| id - bound.first), &columns)?;
             return Ok(datum::semantics::unmarked(&shown.text).to_owned());
         }
         let is_temporary = |id| {

@@ -198,7 +198,7 @@ impl Binder<'_> {
                 value = coerced;
             }
         }
-        Ok(datum::semantics::unmarked(&self.bound_text(value, &[]).text).to_owned())
+        Ok(datum::semantics::unmarked(&self.bound_text(value, &[])?.text).to_owned())
     }
 
     /// Sets the result from RETURNS and the OUT parameters.

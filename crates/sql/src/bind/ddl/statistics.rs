@@ -172,7 +172,7 @@ impl Binder<'_> {
             )));
         }
         bound.walk(&mut |part| definition.uses.extend(used_oids(part)));
-        definition.expressions.push(self.bound_text(bound, &known).text);
+        definition.expressions.push(self.bound_text(bound, &known)?.text);
         Ok(())
     }
 }

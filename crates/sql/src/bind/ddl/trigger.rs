@@ -144,6 +144,7 @@ impl Binder<'_> {
             };
             return Err(error.at(pos as usize));
         }
+        self.require_storable_types(&condition)?;
         Ok(when_text(&condition, table))
     }
 

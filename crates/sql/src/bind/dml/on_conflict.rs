@@ -285,8 +285,8 @@ impl Binder<'_> {
         split_and(filter, &mut parts);
         for part in parts.clone() {
             if !part.any(&|it| matches!(it, Expr::Param(..))) {
-                let text = self.bound_text(part, &columns).text;
-                parts.extend(self.stored(&text, table).ok());
+                let shown = self.bound_text(part, &columns);
+                parts.extend(shown.and_then(|shown| self.stored(&shown.text, table)).ok());
             }
         }
         parts
