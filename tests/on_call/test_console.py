@@ -208,7 +208,7 @@ def test_each_runbook_is_served_and_its_links_lead_to_others(ops):
     ("/history?span=%22%3E%3Cimg&all=%22%3E%3Cimg&page=99999999999999999999", "15 min until"),
     ("/history?until=9900-01-01&span=9223372036854775807", "No statement has ended"),
     ("/statement?id=%3Cimg", "needs the field id"),
-    ("/statement?id=-9223372036854775808&until=2000-01-01", "No call of this statement"),
+    ("/statement?id=-9223372036854775808&until=2000-01-01", "No call of this statement has ended in this time, or it was not among those that took the most time."),
     ("/tables?database=%3Cimg", "no tables to show"),
     ("/runbooks?name=../console", "There is no runbook"),
 ])

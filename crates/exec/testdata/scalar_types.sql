@@ -49,6 +49,8 @@ CREATE TABLE shapes (p point, b box, c circle, g polygon, h path, s lseg, l line
 INSERT INTO shapes VALUES ('1,2', '(0,0),(3,4)', '<(1,1),2>', '((0,0),(4,0),(4,4))', '[(0,0),(3,4)]', '(0,0,3,4)', '[(0,0),(1,2)]'), ('(3.5,-1)', '1,1,-2,-2', '((0,0),1)', '0,0,1,0,1,1', '((0,0),(1,0),(1,1))', '[(1,1),(2,1)]', '{1,2,3}');
 SELECT * FROM shapes;
 SELECT p <-> point(0, 0), b @> p, c @> p, g @> p, area(b), center(b), b && box '2,2,5,5', p + p, b * point '0,1', length(h), g::box, p ~= '1,2' FROM shapes;
+-- The first of 0 and -0 is the corner, in each build.
+SELECT box('((0,-0),(-0,0),(1,1))'::polygon);
 SELECT '(1,2'::point;
 SELECT p FROM shapes ORDER BY p;
 -- Hashes and binary formats have PostgreSQL's values.
