@@ -1,4 +1,4 @@
-//! Compiles the three file systems and the allocator of blocks, which extend classes of RocksDB.
+//! Compiles the four file systems and the allocator of blocks, which extend classes of RocksDB.
 //!
 //! `librocksdb-sys` has the headers, also when it links the library of `cargo xtask setup`. All builds of the library
 //! have C++20, RTTI and no assertions, and so have these files.
@@ -8,8 +8,13 @@ mod run_path;
 use std::env;
 use std::path::PathBuf;
 
-const SOURCES: [&str; 4] =
-    ["src/encryption/file_system.cc", "src/device_syncs.cc", "src/disk_reads.cc", "src/block_memory.cc"];
+const SOURCES: [&str; 5] = [
+    "src/encryption/file_system.cc",
+    "src/device_syncs.cc",
+    "src/directory_syncs.cc",
+    "src/disk_reads.cc",
+    "src/block_memory.cc",
+];
 
 fn main() {
     refuse_release_with_test_library();

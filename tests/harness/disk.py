@@ -23,6 +23,14 @@ class Disk:
         """Makes syncs and writes wait, or fail with EIO."""
         self._directory.with_suffix(f".{kind}").touch()
 
+    def hold_directories(self) -> None:
+        """Makes the syncs of directories wait."""
+        self._directory.with_suffix(".hold").touch()
+
+    def held(self) -> list[pathlib.Path]:
+        """The directories whose syncs wait."""
+        return [pathlib.Path(line) for line in self._directory.with_suffix(".hold").read_text().splitlines()]
+
     def slow(self, ms: int) -> None:
         """Makes each sync take this long."""
         self._publish(".slow", ms)
@@ -42,7 +50,7 @@ class Disk:
         self._directory.with_suffix(".crash").write_text(f"{number} {first}")
 
     def heal(self) -> None:
-        for suffix in (".stall", ".fail", ".slow", ".free", ".crash"):
+        for suffix in (".stall", ".hold", ".fail", ".slow", ".free", ".crash"):
             self._directory.with_suffix(suffix).unlink(missing_ok=True)
 
     def settle(self) -> None:

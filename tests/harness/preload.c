@@ -1,6 +1,7 @@
 // Loaded into a node (LD_PRELOAD): a disk that can stall or fail, and connections that say whose they are.
 //
 //   CHAOS_DISK=PATH   while PATH.stall exists, syncs and writes of files wait; while PATH.fail exists, they fail (EIO);
+//                     while PATH.hold exists, syncs of directories wait, and first append their path to it;
 //                     while PATH.slow exists, each sync takes as many milliseconds as it says;
 //                     while PATH.free exists, the volume has as many free bytes as it says, less the size of PATH.ballast;
 //                     if PATH.crash says "N TEXT", the process is killed at its Nth sync, counted from the first one
@@ -22,13 +23,14 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static char stall[4096], fail[4096], slow[4096], crash[4096], space[4096], ballast[4096];
+static char stall[4096], hold[4096], fail[4096], slow[4096], crash[4096], space[4096], ballast[4096];
 static int from, synced = -1;
 
 __attribute__((constructor)) static void begin(void) {
     const char *disk = getenv("CHAOS_DISK"), *node = getenv("CHAOS_FROM");
     if (disk) {
         snprintf(stall, sizeof stall, "%s.stall", disk);
+        snprintf(hold, sizeof hold, "%s.hold", disk);
         snprintf(fail, sizeof fail, "%s.fail", disk);
         snprintf(slow, sizeof slow, "%s.slow", disk);
         snprintf(crash, sizeof crash, "%s.crash", disk);
@@ -68,16 +70,33 @@ static void take_time(void) {
     fclose(file);
 }
 
+static void path_of(int fd, char path[static 4096]) {
+    char link[64];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    ssize_t length = readlink(link, path, 4095);
+    path[length < 0 ? 0 : length] = 0;
+}
+
 static void crash_if_due(int fd) {
     static _Atomic unsigned counted;
     FILE *file = *crash ? fopen(crash, "re") : NULL;
-    char text[256], link[64], path[4096] = {0};
+    char text[256], path[4096];
     unsigned due;
     if (!file) return;
-    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    int known = fscanf(file, "%u %255s", &due, text) == 2 && readlink(link, path, sizeof path - 1) > 0;
+    path_of(fd, path);
+    int known = fscanf(file, "%u %255s", &due, text) == 2;
     fclose(file);
     if (known && (counted || strstr(path, text)) && ++counted >= due) raise(SIGKILL);
+}
+
+static void wait_if_held(int fd) {
+    char path[4096];
+    int flag = *hold ? open(hold, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
+    if (flag < 0) return;
+    path_of(fd, path);
+    dprintf(flag, "%s\n", path);
+    close(flag);
+    while (access(hold, F_OK) == 0) usleep(5000);
 }
 
 // What is in a file when its sync begins is safe once the sync has ended.
@@ -85,6 +104,7 @@ static int sync_with(int (*real)(int), int fd) {
     struct stat before;
     crash_if_due(fd);
     int file = fstat(fd, &before) == 0 && S_ISREG(before.st_mode), result = real(fd);
+    if (!file) wait_if_held(fd);
     take_time();
     if (result == 0 && file && synced >= 0) {
         uint64_t safe[2] = {before.st_ino, before.st_size};

@@ -1,5 +1,6 @@
 """A node whose disk hangs or is full is no worse for the others than a dead one (SN1 to SN6)."""
 
+import concurrent.futures
 import subprocess
 
 import psycopg
@@ -112,6 +113,29 @@ def test_a_slow_disk_moves_no_range(cluster):
         eventually(lambda: client.execute("UPDATE busy SET n = n + 1") and leader.metrics()[syncs] > enough, interval=0.5)
     assert leaseholders(nodes) == before and "is sick" not in "".join(node.log.read_text() for node in nodes)
     leader.disk.heal()
+
+
+def test_a_flush_that_waits_for_the_disk_stops_no_statement(cluster):
+    [node] = cluster(1, disks=True)
+    data = node.directory / "engine/data"
+    # A flush follows each split. The first one also syncs the directory for the write-ahead log, before it writes a file.
+    tables = set(data.glob("*.sst"))
+    node.sql("CREATE TABLE t (id int PRIMARY KEY)")
+    node.sql("ALTER TABLE t SPLIT AT VALUES (1)")
+    eventually(lambda: set(data.glob("*.sst")) - tables)
+
+    def work_beside_a_flush():
+        node.sql("ALTER TABLE t SPLIT AT VALUES (2)")
+        eventually(lambda: data in node.disk.held())
+        node.sql("INSERT INTO t VALUES (1), (2)")
+        return node.sql("SELECT count(*) FROM t")
+
+    node.disk.hold_directories()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        try:
+            assert pool.submit(work_beside_a_flush).result(timeout=30) == [(2,)]
+        finally:
+            node.disk.heal()
 
 
 @pytest.mark.long

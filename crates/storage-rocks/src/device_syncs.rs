@@ -26,13 +26,7 @@ impl DeviceSyncs {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// The environment of [`crate::disk_reads`], whose syncs are counted here.
-    pub fn env(&self) -> rocksdb::Env {
-        // SAFETY: nothing else owns the environment.
-        unsafe { rocksdb::Env::from_raw(self.raw_env()) }
-    }
-
-    /// The same for C++, which must destroy it.
+    /// The environment of [`crate::disk_reads`], whose syncs are counted here. The caller must destroy it.
     pub fn raw_env(&self) -> *mut rocksdb_env_t {
         let count = Arc::into_raw(self.0.clone());
         // SAFETY: the function takes over the new environment, and calls `release` once, after the last `add`.

@@ -541,6 +541,18 @@ mod tests {
     }
 
     #[test]
+    fn a_flush_syncs_its_file_the_directory_and_the_manifest() {
+        let directory = tempfile::TempDir::new().unwrap();
+        let engine = crate::open(directory.path(), &crate::Options::default()).unwrap().data;
+        let mut batch = WriteBatch::new();
+        batch.put(Space::Local, b"k", b"v");
+        engine.write_synced(&batch).unwrap();
+        let before = engine.device_syncs();
+        engine.write_synced(&batch).unwrap();
+        assert_eq!(engine.device_syncs() - before, 3);
+    }
+
+    #[test]
     fn the_backlog_rises_evenly_before_a_stall() {
         let directory = tempfile::TempDir::new().unwrap();
         let engine = crate::open(directory.path(), &crate::Options::default()).unwrap().data;

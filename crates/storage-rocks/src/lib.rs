@@ -21,6 +21,7 @@ mod backlog;
 mod block_memory;
 mod cursor;
 mod device_syncs;
+mod directory_syncs;
 mod disk_reads;
 mod disk_space;
 mod encryption;

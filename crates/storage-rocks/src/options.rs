@@ -11,6 +11,7 @@ use storage::keys::{self, SUFFIX_LEN};
 
 use crate::backlog;
 use crate::device_syncs::DeviceSyncs;
+use crate::directory_syncs::holdfast_postponing_env;
 use crate::disk_space::{FreeBytes, free_bytes};
 use crate::encryption::StoreKeys;
 use crate::encryption::file_system::encrypt;
@@ -129,13 +130,21 @@ impl Options {
         let (flushes, compactions) = self.jobs(durability);
         let jobs = format!("max_background_flushes={flushes};max_background_compactions={compactions}");
         options = options.get_options_from_string(jobs)?;
-        if let Some(keyring) = keyring {
+        if keyring.is_some() {
             // Nothing else makes RocksDB replace the manifest of an open instance, which a rotation of keys needs.
             let renewal = "max_manifest_file_size=1;max_manifest_space_amp_pct=50";
             options = options.get_options_from_string(renewal)?;
-            encrypt(&mut options, keyring, syncs);
-        } else {
-            options.set_env(&syncs.env());
+        }
+        // SAFETY: each environment is new, and goes to one owner.
+        unsafe {
+            let env = match durability {
+                Durability::Flush => holdfast_postponing_env(syncs.raw_env()),
+                Durability::Log => syncs.raw_env(),
+            };
+            match keyring {
+                Some(keyring) => encrypt(&mut options, keyring, env),
+                None => options.set_env(&rocksdb::Env::from_raw(env)),
+            }
         }
         options.create_if_missing(create);
         options.create_missing_column_families(create);

@@ -12,7 +12,6 @@ use rocksdb::{Cache, SstFileWriter};
 use storage::sorted::{Sorted, SortedFile, SortedWriter};
 use storage::{Error, Op, Result, Space, WriteBatch};
 
-use crate::device_syncs::DeviceSyncs;
 use crate::encryption::file_system::encrypt;
 use crate::encryption::keyring::Keyring;
 use crate::engine::Shared;
@@ -34,7 +33,8 @@ pub(crate) fn format(
 ) -> std::result::Result<rocksdb::Options, rocksdb::Error> {
     let mut options = Options::default().family(Space::Mvcc, &Cache::new_lru_cache(0))?;
     if let Some(keyring) = keyring {
-        encrypt(&mut options, keyring, &DeviceSyncs::default());
+        // SAFETY: the environment is new.
+        unsafe { encrypt(&mut options, keyring, crate::disk_reads::raw_env()) };
     }
     Ok(options)
 }

@@ -8,7 +8,6 @@ use rocksdb::{Env, InfoLogger, LogLevel};
 
 use super::header::HEADER_BYTES;
 use super::keyring::{FileCipher, Keyring};
-use crate::device_syncs::DeviceSyncs;
 
 /// `Callbacks` in `file_system.cc`. References and boxes have the layout of pointers, and `None` is null.
 #[repr(C)]
@@ -32,7 +31,14 @@ unsafe extern "C" {
 }
 
 /// Makes RocksDB encrypt each file that it writes with these options.
-pub(crate) fn encrypt(options: &mut rocksdb::Options, keyring: &Arc<Keyring>, syncs: &DeviceSyncs) {
+///
+/// # Safety
+/// `inner` is an environment that nothing else owns.
+pub(crate) unsafe fn encrypt(
+    options: &mut rocksdb::Options,
+    keyring: &Arc<Keyring>,
+    inner: *mut librocksdb_sys::rocksdb_env_t,
+) {
     let callbacks = Callbacks {
         keyring: Arc::into_raw(keyring.clone()),
         header_bytes: HEADER_BYTES,
@@ -43,7 +49,7 @@ pub(crate) fn encrypt(options: &mut rocksdb::Options, keyring: &Arc<Keyring>, sy
         drop_keyring,
     };
     // SAFETY: the function copies the callbacks, and returns a new environment that nothing else owns.
-    options.set_env(&unsafe { Env::from_raw(holdfast_encrypted_env(&callbacks, syncs.raw_env())) });
+    options.set_env(&unsafe { Env::from_raw(holdfast_encrypted_env(&callbacks, inner)) });
     // In place of the file LOG, which RocksDB writes past the file system, and whose messages may quote keys.
     options.set_info_logger(InfoLogger::new_callback_logger(LogLevel::Warn, |level, text| match level {
         LogLevel::Error | LogLevel::Fatal => tracing::warn!("RocksDB: {text}"),
