@@ -23,13 +23,12 @@ class Disk:
         """Makes syncs and writes wait, or fail with EIO."""
         self._directory.with_suffix(f".{kind}").touch()
 
-    def hold_directories(self) -> None:
-        """Makes the syncs of directories wait."""
+    def hold_flushes(self) -> None:
+        """Makes the sync of a directory wait if it follows that of a new table file."""
         self._directory.with_suffix(".hold").touch()
 
-    def held(self) -> list[pathlib.Path]:
-        """The directories whose syncs wait."""
-        return [pathlib.Path(line) for line in self._directory.with_suffix(".hold").read_text().splitlines()]
+    def holds_a_flush(self) -> bool:
+        return self._directory.with_suffix(".hold").stat().st_size > 0
 
     def slow(self, ms: int) -> None:
         """Makes each sync take this long."""

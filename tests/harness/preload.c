@@ -1,7 +1,8 @@
 // Loaded into a node (LD_PRELOAD): a disk that can stall or fail, and connections that say whose they are.
 //
 //   CHAOS_DISK=PATH   while PATH.stall exists, syncs and writes of files wait; while PATH.fail exists, they fail (EIO);
-//                     while PATH.hold exists, syncs of directories wait, and first append their path to it;
+//                     while PATH.hold exists, the sync that follows that of a table file waits if it is of a directory,
+//                     and first appends a byte to PATH.hold;
 //                     while PATH.slow exists, each sync takes as many milliseconds as it says;
 //                     while PATH.free exists, the volume has as many free bytes as it says, less the size of PATH.ballast;
 //                     if PATH.crash says "N TEXT", the process is killed at its Nth sync, counted from the first one
@@ -89,14 +90,18 @@ static void crash_if_due(int fd) {
     if (known && (counted || strstr(path, text)) && ++counted >= due) raise(SIGKILL);
 }
 
-static void wait_if_held(int fd) {
+static void wait_if_held(int fd, int file) {
+    static _Thread_local int follows_table;
     char path[4096];
     int flag = *hold ? open(hold, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
     if (flag < 0) return;
-    path_of(fd, path);
-    dprintf(flag, "%s\n", path);
+    if (follows_table && !file) {
+        syscall(SYS_write, flag, ".", 1);
+        while (access(hold, F_OK) == 0) usleep(5000);
+    }
     close(flag);
-    while (access(hold, F_OK) == 0) usleep(5000);
+    path_of(fd, path);
+    follows_table = strstr(path, ".sst") != NULL;
 }
 
 // What is in a file when its sync begins is safe once the sync has ended.
@@ -104,7 +109,7 @@ static int sync_with(int (*real)(int), int fd) {
     struct stat before;
     crash_if_due(fd);
     int file = fstat(fd, &before) == 0 && S_ISREG(before.st_mode), result = real(fd);
-    if (!file) wait_if_held(fd);
+    wait_if_held(fd, file);
     take_time();
     if (result == 0 && file && synced >= 0) {
         uint64_t safe[2] = {before.st_ino, before.st_size};

@@ -117,20 +117,16 @@ def test_a_slow_disk_moves_no_range(cluster):
 
 def test_a_flush_that_waits_for_the_disk_stops_no_statement(cluster):
     [node] = cluster(1, disks=True)
-    data = node.directory / "engine/data"
-    # A flush follows each split. The first one also syncs the directory for the write-ahead log, before it writes a file.
-    tables = set(data.glob("*.sst"))
     node.sql("CREATE TABLE t (id int PRIMARY KEY)")
-    node.sql("ALTER TABLE t SPLIT AT VALUES (1)")
-    eventually(lambda: set(data.glob("*.sst")) - tables)
 
     def work_beside_a_flush():
+        # A flush follows each split.
         node.sql("ALTER TABLE t SPLIT AT VALUES (2)")
-        eventually(lambda: data in node.disk.held())
+        eventually(node.disk.holds_a_flush)
         node.sql("INSERT INTO t VALUES (1), (2)")
         return node.sql("SELECT count(*) FROM t")
 
-    node.disk.hold_directories()
+    node.disk.hold_flushes()
     with concurrent.futures.ThreadPoolExecutor() as pool:
         try:
             assert pool.submit(work_beside_a_flush).result(timeout=30) == [(2,)]
