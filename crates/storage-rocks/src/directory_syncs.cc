@@ -1,4 +1,4 @@
-// A file system for RocksDB that syncs the names of new table files just before the manifest refers to them.
+// A file system for RocksDB that syncs the names of flushed files just before the manifest refers to them.
 // `directory_syncs.rs` says why.
 
 #include <atomic>
@@ -73,9 +73,8 @@ class Directory final : public FSDirectoryWrapper {
       : FSDirectoryWrapper(std::move(directory)), postponed_(std::move(postponed)) {}
 
   IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* debug, const DirFsyncOptions& why) override {
-    if (why.reason != DirFsyncOptions::kNewFileSynced || postponed_->open_manifests == 0) {
-      return FSDirectoryWrapper::FsyncWithDirOptions(options, debug, why);
-    }
+    const bool ends_flush = options.io_activity == Env::IOActivity::kFlush && why.reason == DirFsyncOptions::kNewFileSynced;
+    if (!ends_flush || postponed_->open_manifests == 0) return FSDirectoryWrapper::FsyncWithDirOptions(options, debug, why);
     postponed_->is_due = true;
     return IOStatus::OK();
   }

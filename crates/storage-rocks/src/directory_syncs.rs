@@ -5,8 +5,8 @@
 //! wait for the disk. `directory_syncs.cc` postpones that sync until the next write to the manifest, which runs without
 //! the mutex.
 //!
-//! Only the data instance may use this. RocksDB asks for the same kind of sync for a new write-ahead log, and then
-//! acknowledges writes without the manifest.
+//! Only the data instance flushes atomically. Compactions, ingestions and the flushes of the log instance sync the
+//! directory without the mutex.
 
 use librocksdb_sys::rocksdb_env_t;
 

@@ -66,8 +66,8 @@ pub(crate) struct Shared {
     writes: AtomicU64,
     syncs: AtomicU64,
     device_syncs: DeviceSyncs,
-    /// The ingestions in progress. Each one stops all writers while it syncs the manifest.
-    ingesting: AtomicU64,
+    /// The calls of [`Shared::stopping_writers`] in progress.
+    stopping_writers: AtomicU64,
     /// Released after `db` is closed.
     _lock: Arc<File>,
 }
@@ -90,6 +90,15 @@ impl Shared {
             Some(why) => Err(Error::Poisoned(why.clone())),
             None => Ok(()),
         }
+    }
+
+    /// Runs work that syncs while it is first in RocksDB's queue of writers. RocksDB does not count that as a stall,
+    /// so it would let a write wait that must not.
+    fn stopping_writers<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.stopping_writers.fetch_add(1, Ordering::Relaxed);
+        let result = work();
+        self.stopping_writers.fetch_sub(1, Ordering::Relaxed);
+        result
     }
 
     /// Converts an error, and remembers it if a file is damaged or cannot be read.
@@ -148,7 +157,7 @@ impl RocksEngine {
                 writes: AtomicU64::new(0),
                 syncs: AtomicU64::new(0),
                 device_syncs,
-                ingesting: AtomicU64::new(0),
+                stopping_writers: AtomicU64::new(0),
                 _lock: lock,
             }),
             newest: Arc::default(),
@@ -221,8 +230,10 @@ impl RocksEngine {
         let mut options = WriteOptions::default();
         options.set_sync(true);
         let family = shared.column_family(space)?;
-        shared.db.delete_cf_opt(family, UNUSED_KEY, &options).map_err(|e| shared.failed(&e))?;
-        self.flush()
+        shared.stopping_writers(|| {
+            shared.db.delete_cf_opt(family, UNUSED_KEY, &options).map_err(|e| shared.failed(&e))?;
+            self.flush()
+        })
     }
 
     /// Returns whether the batch is written. It always is, if the call `may_wait` for the end of a write stall.
@@ -359,7 +370,7 @@ impl Engine for RocksEngine {
 
     fn write_unless_stalled(&self, batch: &WriteBatch) -> Result<bool> {
         self.shared.check()?;
-        if self.shared.ingesting.load(Ordering::Relaxed) > 0 {
+        if self.shared.stopping_writers.load(Ordering::Relaxed) > 0 {
             return Ok(false);
         }
         self.write_unchecked(batch, false)
@@ -388,9 +399,8 @@ impl Engine for RocksEngine {
         let mut options = IngestExternalFileOptions::default();
         options.set_move_files(true);
         let family = shared.column_family(Space::Mvcc)?;
-        shared.ingesting.fetch_add(1, Ordering::Relaxed);
-        let ingested = shared.db.ingest_external_file_cf_opts(family, &options, files);
-        shared.ingesting.fetch_sub(1, Ordering::Relaxed);
+        let ingested =
+            shared.stopping_writers(|| shared.db.ingest_external_file_cf_opts(family, &options, files));
         ingested.map_err(|e| shared.failed(&e))?;
         self.newest.release();
         if (shared.ingestions.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(FLUSH_EVERY_INGESTIONS) {
@@ -541,7 +551,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flush_syncs_its_file_the_directory_and_the_manifest() {
+    fn a_flush_makes_up_for_the_postponed_sync_of_the_directory() {
         let directory = tempfile::TempDir::new().unwrap();
         let engine = crate::open(directory.path(), &crate::Options::default()).unwrap().data;
         let mut batch = WriteBatch::new();
@@ -549,7 +559,24 @@ mod tests {
         engine.write_synced(&batch).unwrap();
         let before = engine.device_syncs();
         engine.write_synced(&batch).unwrap();
-        assert_eq!(engine.device_syncs() - before, 3);
+        assert_eq!(engine.device_syncs() - before, 4, "the directory, the file, the directory, the manifest");
+    }
+
+    #[test]
+    fn a_write_that_must_not_wait_is_refused_while_a_new_log_begins() {
+        let directory = tempfile::TempDir::new().unwrap();
+        let engine = crate::open(directory.path(), &crate::Options::default()).unwrap().data;
+        let mut batch = WriteBatch::new();
+        batch.put(Space::Local, b"k", b"v");
+        let is_refused_once = || {
+            std::thread::scope(|scope| {
+                let renewal = scope.spawn(|| engine.begin_new_log().unwrap());
+                let mut writes = std::iter::from_fn(|| (!renewal.is_finished()).then_some(&batch));
+                writes.any(|batch| !engine.write_unless_stalled(batch).unwrap())
+            })
+        };
+        assert!((0..10).any(|_| is_refused_once()));
+        assert!(engine.write_unless_stalled(&batch).unwrap());
     }
 
     #[test]
