@@ -91,6 +91,41 @@ def test_the_status_tells_of_a_lost_function_or_expression(database, tmp_path, d
         assert session.execute("SELECT a FROM t").fetchall() == [(7,)]
 
 
+@pytest.mark.parametrize("dialect, script", [
+    ("postgres", "no statement;"),
+    ("postgres", "id,name\n1,a"),
+    ("postgres", "CREATE INDEX ON missing (a); SET search_path = public;"),
+    ("mysql", "no statement;"),
+    ("mssql", "no statement;"),
+])
+def test_a_file_that_gives_nothing_fails(database, tmp_path, dialect, script):
+    (tmp_path / "dump.sql").write_text(f"{script}\n")
+    status, said = holdfast("import", "--url", database, "--format", dialect, tmp_path / "dump.sql")
+    assert status == 1 and "nothing was created, and no row was loaded: line 1: " in said, said
+
+
+@pytest.mark.parametrize("dialect, statement, is_lost", [
+    ("postgres", "INSRT INTO t VALUES (2)", True),
+    ("postgres", "stray INSERT INTO t VALUES (2)", True),
+    ("postgres", "WITH s AS (SELECT 1 / 0 AS a) INSERT INTO t SELECT a FROM s", True),
+    ("postgres", "MERGE INTO t USING missing ON false WHEN NOT MATCHED THEN INSERT VALUES (2)", True),
+    ("postgres", "COPY t FROM 'missing.txt'", True),
+    ("postgres", "COPY missing TO 'missing.txt'", False),
+    ("postgres", "GRANT INSERT ON t TO nobody", False),
+    ("mysql", "INSRT INTO t VALUES (2)", True),
+    ("mysql", "LOAD DATA INFILE 'missing.txt' INTO TABLE t", True),
+    ("mysql", "source missing.sql", True),
+    ("mysql", "SELECT 1 INTO @a", False),
+    ("mssql", "INSRT INTO t VALUES (2)", True),
+    ("mssql", "BULK INSERT t FROM 'missing.txt'", True),
+    ("sqlite", ".import missing.csv t", True),
+])
+def test_the_status_tells_of_lost_rows(database, tmp_path, dialect, statement, is_lost):
+    (tmp_path / "dump.sql").write_text(f"CREATE TABLE t (a int);\nINSERT INTO t VALUES (1);\n{statement};\n")
+    status, said = holdfast("import", "--url", database, "--format", dialect, tmp_path / "dump.sql")
+    assert status == int(is_lost) and "line 3" in said.splitlines()[-1], said
+
+
 def test_the_timing_of_sqlites_foreign_keys_is_kept_and_its_conflict_clauses_are_listed(database, tmp_path):
     script = tmp_path / "shop.sql"
     script.write_text("""

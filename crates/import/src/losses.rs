@@ -1,12 +1,51 @@
-//! The losses for which an import fails although it has loaded all rows: a routine, or the default or the generation
-//! expression of a column. Without them, an application would store other rows than before.
+//! The losses for which an import fails although it has run to its end:
+//! - A statement that adds rows.
+//! - A routine, or the default or the generation expression of a column. Without them, an application would store other
+//!   rows than before.
+//! - The whole file.
 
+use crate::journal::Journal;
 use crate::postgres::split::{Token, tokens};
 use crate::report::Plan;
 use crate::unwritable::kind_of;
 
-/// Whether something of these kinds was left out. `notes` are those of the journal.
-pub fn exist(plan: &Plan, notes: &[String]) -> bool {
+/// The message for a loss of these kinds, if there is one.
+pub fn find(plan: &Plan, journal: &Journal) -> Option<String> {
+    if let Some(line) = plan.lost_rows_line {
+        return Some(format!("the rows of the statement in line {line} are not loaded"));
+    }
+    if lacks_code(plan, &journal.notes) {
+        let message = "the rows are loaded, but a routine or the expression of a column is left out";
+        return Some(format!("{message}. Create what the list names"));
+    }
+    if journal.position.rows > 0
+        || !plan.tables.is_empty()
+        || !plan.created_and_refused(&journal.notes).0.is_empty()
+    {
+        return None;
+    }
+    let left_out = plan.notes.iter().find(|note| note.line > 0).map(ToString::to_string);
+    let cause = journal.notes.first().cloned().or(left_out)?;
+    Some(format!("nothing was created, and no row was loaded: {cause}"))
+}
+
+/// Whether a statement of any dialect seems to add rows. It may have a syntax error, also in its first word.
+pub fn adds_rows(sql: &str) -> bool {
+    // They can have the words of INSERT with another meaning.
+    const OTHERS: &[&str] =
+        &["CREATE", "ALTER", "DROP", "COMMENT", "GRANT", "REVOKE", "DENY", "SELECT", "FETCH"];
+    let has = |words: &[&str]| tokens(sql).any(|token| token.is_one_of(words));
+    match tokens(sql).next() {
+        Some(first) if first.is_one_of(OTHERS) => false,
+        Some(first) if first.is("COPY") => !has(&["TO"]),
+        // MySQL's client runs another file.
+        Some(first) if first.is("SOURCE") => true,
+        _ => has(&["INSERT", "INTO", "VALUES"]),
+    }
+}
+
+/// Whether a routine or the expression of a column was left out. `notes` are those of the journal.
+fn lacks_code(plan: &Plan, notes: &[String]) -> bool {
     let mut all_notes = plan.notes.iter().map(|note| &note.what).chain(notes);
     plan.lacks_code
         || !plan.lost_defaults.is_empty()

@@ -22,6 +22,7 @@ use self::sequences::Sequences;
 use self::split::{Token, text_of, tokens};
 use crate::copy_row::CopyRow;
 use crate::input::Input;
+use crate::losses;
 use crate::progress::Progress;
 use crate::report::{Note, Plan};
 use crate::source::{self, CopyTarget, Kind, Output, Row, Statement};
@@ -228,6 +229,7 @@ fn classify(statement: &split::Statement) -> StatementClass {
         ["CREATE", "SCHEMA" | "SEQUENCE" | "DOMAIN", ..]
         | ["SELECT", "LO_CREATE" | "LO_PUT" | "LO_FROM_BYTEA", ..]
         | ["INSERT" | "UPDATE" | "DELETE", ..] => StatementClass::Statement(Kind::Needed),
+        _ if losses::adds_rows(sql) => StatementClass::Statement(Kind::Needed),
         _ => StatementClass::Statement(Kind::Optional),
     }
 }

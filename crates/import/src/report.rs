@@ -20,6 +20,8 @@ pub struct Plan {
     pub lost_defaults: Vec<(String, String)>,
     /// A routine, or the expression of a column, has no equivalent.
     pub lacks_code: bool,
+    /// The line of the first statement that adds rows and is left out.
+    pub lost_rows_line: Option<u64>,
     /// How the file is understood. Printed by `--dry-run` only.
     pub remarks: Vec<String>,
 }

@@ -23,11 +23,11 @@ const IMPORTED: &str = "this file has already been imported. To import it once m
 pub(crate) const STACK_BYTES: usize = 32 << 20;
 
 /// How the import of a file has ended.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(PartialEq, Eq)]
 enum Outcome {
     Imported,
-    /// Its rows are loaded, but see [`losses`].
-    Incomplete,
+    /// With the message for one of the [`losses`].
+    Incomplete(String),
     AlreadyImported,
 }
 
@@ -35,7 +35,7 @@ enum Outcome {
 ///
 /// # Errors
 /// If a file cannot be read, or the database does not take it. The message names the file and the line. Also after all
-/// files are loaded, if a routine or the expression of a column is left out.
+/// files are loaded, if one of them lacks rows, a routine or the expression of a column, or has given nothing.
 pub fn run(options: &Options) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
@@ -49,7 +49,9 @@ pub fn run(options: &Options) -> Result<()> {
             let context = || format!("cannot import {}", path.display());
             let skipped = options.skip_bad_rows.as_ref().map(|file| rejected::numbered(file, at));
             let outcome = import(path, skipped.as_deref(), options).await.with_context(context)?;
-            incomplete.extend((outcome == Outcome::Incomplete).then(|| path.display().to_string()));
+            if let Outcome::Incomplete(loss) = &outcome {
+                incomplete.push(format!("{}: {loss}", path.display()));
+            }
             if outcome != Outcome::AlreadyImported {
                 has_imported = true;
             } else if has_imported || at + 1 < options.files.len() {
@@ -60,11 +62,7 @@ pub fn run(options: &Options) -> Result<()> {
             }
         }
         if !incomplete.is_empty() {
-            bail!(
-                "{}: the rows are loaded, but a routine or the expression of a column is left out. \
-                 Create what the list names",
-                incomplete.join(", ")
-            );
+            bail!("{}", incomplete.join("\n"));
         }
         Ok(())
     });
@@ -149,7 +147,7 @@ async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Resul
         print_unwritable(&options.url, &plan, &journal).await;
     }
     loaded?;
-    Ok(if losses::exist(&plan, &journal.notes) { Outcome::Incomplete } else { Outcome::Imported })
+    Ok(losses::find(&plan, &journal).map_or(Outcome::Imported, Outcome::Incomplete))
 }
 
 /// A source for any format but CSV, which has options.

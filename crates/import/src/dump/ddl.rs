@@ -36,6 +36,8 @@ pub struct Catalog {
     pub notes: Vec<Note>,
     /// See [`Plan::lacks_code`].
     pub lacks_code: bool,
+    /// See [`Plan::lost_rows_line`].
+    pub lost_rows_line: Option<u64>,
 }
 
 /// The name of a table or view in the dump.
@@ -413,13 +415,21 @@ impl Catalog {
                 let kind = if index.fulltext { "full-text" } else { "spatial" };
                 let name = value(index.opt_index_name).unwrap_or_default();
                 let table = &self.tables[at].name.name;
-                self.note(line, format!("index {name} of table {table}: there are no {kind} indexes"));
+                self.note(line, format!("index {name} of table {table}: {kind} indexes are not converted"));
             }
             other => {
                 let what = format!("table {}: {other}", self.tables[at].name.name);
                 self.note(line, what);
             }
         }
+    }
+
+    /// Adds a note on a statement that is left out.
+    pub fn leave_out(&mut self, sql: &str, line: u64, what: String) {
+        if crate::losses::adds_rows(sql) {
+            self.lost_rows_line.get_or_insert(line);
+        }
+        self.note(line, what);
     }
 
     fn create_index(&mut self, index: CreateIndex, line: u64) {
@@ -515,6 +525,7 @@ impl Catalog {
         super::target::translate(self, dialect, plan);
         plan.notes.extend(self.notes.iter().cloned());
         plan.lacks_code |= self.lacks_code;
+        plan.lost_rows_line = self.lost_rows_line;
     }
 }
 

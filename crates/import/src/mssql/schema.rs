@@ -52,7 +52,7 @@ impl Script {
             | ["ALTER", "TABLE" | "VIEW", ..]
             | ["CREATE", "INDEX" | "UNIQUE" | "CLUSTERED" | "NONCLUSTERED", ..] => {
                 if words[1] != "TABLE" && words.contains(&"COLUMNSTORE") {
-                    self.catalog.note(line, format!("{}: there are no such indexes", short(sql)));
+                    self.catalog.note(line, format!("{}: columnstore indexes are not converted", short(sql)));
                     return Ok(());
                 }
                 return match clean(sql) {
@@ -95,7 +95,7 @@ impl Script {
                     ["CREATE" | "ALTER", "FUNCTION" | "PROCEDURE" | "PROC", ..]
                         | ["CREATE", "OR", "ALTER", "FUNCTION" | "PROCEDURE" | "PROC", ..]
                 );
-                self.catalog.note(line, format!("{}: there is no equivalent", short(sql)));
+                self.catalog.leave_out(sql, line, format!("{}: it is not converted", short(sql)));
             }
         }
         Ok(())
@@ -213,7 +213,7 @@ impl Script {
                     self.dialect.types.insert(name, ty);
                 }
             }
-            Err(_) => self.catalog.note(line, format!("{}: there is no equivalent", short(sql))),
+            Err(_) => self.catalog.note(line, format!("{}: it is not converted", short(sql))),
         }
         Ok(())
     }
@@ -265,7 +265,7 @@ impl Script {
             .iter()
             .any(|name| lower.contains(name))
         {
-            self.catalog.note(line, format!("{}: there is no equivalent", short(sql)));
+            self.catalog.note(line, format!("{}: it is not converted", short(sql)));
         }
         Ok(())
     }

@@ -191,7 +191,7 @@ impl Visitor for Planner {
                 self.catalog.schema = Some(database);
                 self.last = None;
             }
-            StatementClass::Unsupported(what) => self.catalog.note(line, what),
+            StatementClass::Unsupported(what) => self.catalog.leave_out(sql, line, what),
             StatementClass::Routine(what) => {
                 self.catalog.lacks_code = true;
                 self.catalog.note(line, what);

@@ -80,9 +80,11 @@ pub fn what(statement: &str) -> StatementClass {
                     let note = |why: &str| format!("{kind} {}: {why}", unquote(name(at + 1)));
                     let why = match &kind[..] {
                         "trigger" => "triggers are not converted",
-                        "event" => "there are no scheduled events",
+                        "event" => "events are not converted. Schedule it with cron.schedule",
                         "procedure" | "function" | "package" => {
-                            return StatementClass::Routine(note("there are no stored procedures"));
+                            return StatementClass::Routine(note(
+                                "routines are not converted. Write it in SQL or PL/pgSQL",
+                            ));
                         }
                         _ => "create it by hand, if it is needed",
                     };
@@ -216,7 +218,7 @@ pub fn prepare(statement: &str, literals: Literals) -> (String, Vec<String>) {
             item = at + 1;
         }
         if token.is("PARTITION") && is(1, "BY") && depth == 0 {
-            removed.push("there are no partitions".to_owned());
+            removed.push("partitions are not converted, so one table has all rows".to_owned());
             break;
         }
         // Without quotes, the name of a table or a column can be the word of an option.
@@ -366,7 +368,9 @@ mod tests {
             ),
             (
                 "CREATE FUNCTION IF NOT EXISTS `fn`(x int)",
-                StatementClass::Routine("function fn: there are no stored procedures".to_owned()),
+                StatementClass::Routine(
+                    "function fn: routines are not converted. Write it in SQL or PL/pgSQL".to_owned(),
+                ),
             ),
             (
                 "CREATE ALGORITHM=UNDEFINED \n DEFINER=`a`@`b` SQL SECURITY DEFINER VIEW v AS SELECT 1",
@@ -388,7 +392,7 @@ mod tests {
             Literals { names: Quotes::ANSI, ..USUAL },
         );
         assert_eq!(sql.trim(), "CREATE TABLE `a``b` (`x` int COMMENT 'PARTITION BY \\' x'  ) ENGINE=x");
-        assert_eq!(removed, ["option INVISIBLE", "there are no partitions"]);
+        assert_eq!(removed, ["option INVISIBLE", "partitions are not converted, so one table has all rows"]);
         let (sql, removed) = prepare(
             "CREATE TABLE t (a binary(2), b varchar(9) BINARY NOT NULL, c char(9) CHARACTER SET binary, d text BINARY)",
             USUAL,

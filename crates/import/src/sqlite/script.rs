@@ -38,6 +38,8 @@ pub struct Script {
     /// The tables that get rows.
     tables: Vec<Rows>,
     notes: Vec<(u64, String)>,
+    /// See [`Plan::lost_rows_line`].
+    lost_rows_line: Option<u64>,
 }
 
 /// The rows of a table.
@@ -161,7 +163,13 @@ impl Script {
         connection.execute_batch("PRAGMA foreign_keys = OFF; PRAGMA trusted_schema = OFF")?;
         // No statement of a script may write to a file.
         connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 0)?;
-        Ok(Script { connection, lines: BTreeMap::new(), tables: Vec::new(), notes: Vec::new() })
+        Ok(Script {
+            connection,
+            lines: BTreeMap::new(),
+            tables: Vec::new(),
+            notes: Vec::new(),
+            lost_rows_line: None,
+        })
     }
 
     /// See [`Source::plan`](crate::source::Source::plan).
@@ -170,7 +178,7 @@ impl Script {
     /// If the script is not valid.
     pub fn plan(&mut self, input: &Input, progress: &Progress) -> Result<Plan> {
         self.run(input, progress, &mut Observe, true)?;
-        let mut plan = Plan::default();
+        let mut plan = Plan { lost_rows_line: self.lost_rows_line, ..Plan::default() };
         self.notes.iter().for_each(|(line, note)| plan.note(*line, &**note));
         let inserted = self.tables.iter().map(|rows| rows.name.clone()).collect();
         let mut catalog = Catalog::read(&self.connection, Some(&inserted))?;
@@ -243,6 +251,7 @@ impl Script {
                 if is_first && [&b"import"[..], b"read", b"restore"].contains(&names::word(&text[1..])) {
                     let command = beginning(&String::from_utf8_lossy(&text));
                     self.notes.push((line, format!("{command}: for its rows, {ADVICE}")));
+                    self.lost_rows_line.get_or_insert(line);
                 }
                 continue;
             }
