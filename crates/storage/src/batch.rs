@@ -72,6 +72,7 @@ impl WriteBatch {
     }
 
     /// Decodes a batch. Every operation is checked here, so that [`WriteBatch::iter`] cannot fail.
+    /// [`Space::Past`] is refused: its batches never leave the engine.
     pub fn from_bytes(bytes: &[u8]) -> Result<WriteBatch> {
         let mut input = match bytes.split_first() {
             Some((&VERSION, rest)) => rest,
@@ -82,7 +83,11 @@ impl WriteBatch {
         };
         let mut ops = 0;
         while !input.is_empty() {
-            take_op(&mut input).ok_or_else(|| Error::Corrupt("write batch is malformed".into()))?;
+            match take_op(&mut input) {
+                Some(Op::Put { space, .. } | Op::Delete { space, .. } | Op::DeleteRange { space, .. })
+                    if space != Space::Past => {}
+                _ => return Err(Error::Corrupt("write batch is malformed".into())),
+            }
             ops += 1;
         }
         Ok(WriteBatch { repr: bytes.to_vec(), ops })
@@ -261,6 +266,7 @@ mod tests {
         let error = WriteBatch::from_bytes(&newer).unwrap_err().to_string();
         assert!(error.contains("unknown format version 9"), "{error}");
         assert!(WriteBatch::from_bytes(&[VERSION, 0x0f, 0]).is_err());
+        assert!(WriteBatch::from_bytes(&[VERSION, (DELETE << 4) | Space::Past as u8, 0]).is_err());
         assert!(WriteBatch::from_bytes(&[VERSION, 0x30, 0]).is_err());
         assert!(
             WriteBatch::from_bytes(&[VERSION, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2])
