@@ -59,7 +59,7 @@ pub fn comes_back(value: &Datum, ty: Type) {
     same(binary::from_binary(&sent, ty), "in binary");
 }
 
-/// PostgreSQL can make these values too, and refuses their text.
+/// PostgreSQL can make these values too, and refuses their text, or reads it as another value.
 fn is_unreadable_in_postgresql(written: &str, ty: Type) -> bool {
     match ty.innermost() {
         // The last timestamp, rounded up.
@@ -73,6 +73,13 @@ fn is_unreadable_in_postgresql(written: &str, ty: Type) -> bool {
         Type::Builtin(Builtin::Circle) => written.contains("),-"),
         // The position 0 from the binary format.
         Type::Builtin(Builtin::TsVector) => written.contains("':0"),
+        // `xmlcomment` does not check its characters. And each output leaves out one leading line feed.
+        Type::Builtin(Builtin::Xml) => {
+            let is_forbidden = |c: char| matches!(c, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}');
+            written.contains("<!--") && written.contains(is_forbidden)
+                || written.starts_with('\n')
+                || ty != ty.innermost() && written.contains("\"\n")
+        }
         _ => false,
     }
 }
