@@ -22,6 +22,8 @@ OLDER = """
     CREATE TABLE saved AS SELECT relacl FROM pg_class WHERE relname = 'ledger';
     CREATE TABLE similar_rows (LIKE pg_namespace, CHECK (nspacl[1] LIKE '%=%'));
     CREATE TABLE whole_rows (n pg_namespace);
+    CREATE TABLE owned (owner_id oid, acl text[] DEFAULT acldefault('r', 10));
+    CREATE POLICY has_items ON owned USING (acldefault('r', owner_id) <> '{}');
     CREATE VIEW listed AS SELECT (aclexplode(relacl)).grantee FROM saved
 """
 ROW_TYPES = "SELECT relacl[2]::text FROM returned() UNION ALL TABLE passed"
@@ -57,4 +59,5 @@ def test_older_definitions_keep_their_texts(start: Callable[..., Node]) -> None:
     assert node.sql("SELECT relacl[2]::text FROM ledgers()") == [("=r/root",)]
     assert node.sql("SELECT pg_input_is_valid('nobody=r/root', 'aclitem')") == [(False,)]
     assert node.sql(TYPES) == [("text[]",)]
+    assert node.sql("INSERT INTO owned DEFAULT VALUES RETURNING cardinality(acl)") == [(1,)]
     node.sql("INSERT INTO saved SELECT relacl FROM pg_class WHERE relname = 'ledger'; CREATE TABLE t (acl aclitem[])")

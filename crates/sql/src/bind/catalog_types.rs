@@ -17,6 +17,9 @@ use super::coerce::Coercion;
 use crate::logical::Rel;
 use crate::parse::ast::{self, Pos, TypeName};
 
+/// The functions that return a `text[]` in version 0.5.0. Until they return their own type, the binder adds a cast.
+const LIST_FUNCTIONS: [&str; 2] = ["acldefault", "pg_get_acl"];
+
 impl Binder<'_> {
     /// Whether the text that is being bound has these types.
     pub(super) fn has_catalog_types(&self) -> bool {
@@ -34,10 +37,14 @@ impl Binder<'_> {
         Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message).hint(Inactive::HINT))
     }
 
-    /// Returns 55000 if the text of an expression, or the type of an index key, would name a type that does not exist
+    /// Returns 55000 if the text of an expression, or the type of an index key, could name a type that does not exist
     /// yet. A field of a system table's row type is an `aclitem[]` in each version.
     pub(super) fn require_storable_types(&self, bound: &Expr) -> Result<()> {
-        if self.is_before_version_9 && bound.any(&|part| part.ty().innermost() == aclitem::TYPE) {
+        let has_new_type = |part: &Expr| match part {
+            Expr::Call { function, .. } if LIST_FUNCTIONS.contains(&function.name) => false,
+            _ => part.ty().innermost() == aclitem::TYPE,
+        };
+        if self.is_before_version_9 && bound.any(&has_new_type) {
             self.require_catalog_type(aclitem::TYPE)?;
         }
         Ok(())
@@ -79,7 +86,7 @@ impl Binder<'_> {
         let Expr::Call { function, .. } = &call else { return Ok(call) };
         let name = function.name;
         match name {
-            "acldefault" | "pg_get_acl" if !self.has_catalog_types() => Ok(as_texts(call)),
+            _ if LIST_FUNCTIONS.contains(&name) && !self.has_catalog_types() => Ok(as_texts(call)),
             "aclcontains" | "aclitemeq" | "aclitemin" | "aclitemout" | "makeaclitem" => {
                 self.require_catalog_type(aclitem::TYPE).map(|()| call)
             }
