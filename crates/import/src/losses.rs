@@ -31,9 +31,11 @@ pub fn find(plan: &Plan, journal: &Journal) -> Option<String> {
 
 /// Whether a statement of any dialect seems to add rows. It may have a syntax error, also in its first word.
 pub fn adds_rows(sql: &str) -> bool {
-    // They can have the words of INSERT with another meaning.
-    const OTHERS: &[&str] =
-        &["CREATE", "ALTER", "DROP", "COMMENT", "GRANT", "REVOKE", "DENY", "SELECT", "FETCH"];
+    // They can have the words of INSERT with another meaning, or as names: TRUNCATE TABLE `values`.
+    const OTHERS: &[&str] = &[
+        "CREATE", "ALTER", "DROP", "COMMENT", "GRANT", "REVOKE", "DENY", "SELECT", "FETCH", "TRUNCATE",
+        "DELETE", "REFRESH", "SECURITY",
+    ];
     let has = |words: &[&str]| tokens(sql).any(|token| token.is_one_of(words));
     match tokens(sql).next() {
         Some(first) if first.is_one_of(OTHERS) => false,
